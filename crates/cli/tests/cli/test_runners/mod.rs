@@ -8,6 +8,7 @@ mod pytest;
 mod selection;
 mod side_by_side;
 mod test_order;
+mod users_files;
 mod wrappers;
 
 use std::process::Command;
@@ -46,6 +47,12 @@ fn project(tools: &[&str], files: &[(&str, &str)]) -> Result<Workdir, NotRun> {
     let folder = Workdir::new();
     files.iter().for_each(|(name, text)| folder.write(name, text));
     Ok(folder)
+}
+
+/// A script that stands in for a compiler or a runner.
+fn write_program(folder: &Workdir, name: &str, text: &str) {
+    folder.write(name, &format!("#!/bin/sh\n{text}\n"));
+    finish(Command::new("chmod").arg("+x").arg(folder.join(name)), "").expect_code(0);
 }
 
 /// `manual` follows the rest of the tutorial, with its fix.
@@ -131,10 +138,11 @@ fn a_hang_of_python_shows_its_own_lines() {
 #[test]
 fn npm_builds_once_and_natively_and_only_its_test_is_simulated() {
     let package = r#"{"name": "shop", "scripts": {
-        "pretest": "echo built >> log",
+        "pretest": "npm run compile", "compile": "./tsc", "posttest": "rm -f report",
         "test": "grep built log && echo tested >> log && test $npm_package_name ="
     }}"#;
     let folder = require!(project(&["npm"], &[("package.json", package)]));
+    write_program(&folder, "tsc", "echo built >> log");
     folder.run("test --seeds 3 -- npm test --offline -- shop").expect_code(0);
     assert_eq!(folder.read("log"), "built\n");
     folder.run("test --seeds 3 --no-shrink -- npm test --offline -- other").expect_code(1);

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use quorate_testing::require;
 
-use super::project;
+use super::{project, write_program};
 use crate::common::{Workdir, finish};
 use crate::test_command::{assert_same_run, first_failure, summary, text};
 
@@ -33,10 +33,10 @@ const MAKEFILE: &str = "
 export MODE = $(shell echo good)
 check: built
 \t@$(MAKE) -C m test
-\trm -f built
+\trm -f m/m_test.go
 built:
-\techo once \\
-\t  >> built
+\t./cc \\
+\t  once
 ";
 
 /// The command builds natively, and its one test passes in the simulation only.
@@ -63,6 +63,7 @@ fn make_builds_natively_and_neither_tests_nor_cleans_up_there() {
         ("m/m_test.go", GO_TEST),
     ];
     let folder = require!(project(&["make", "go"], &files));
+    write_program(&folder, "cc", "echo $1 >> built");
     assert_eq!(summary(&folder, "--seed 1 -- make", 0)["tests"], 1);
     let failure = first_failure(&folder, "--no-shrink -- make MODE=bad");
     assert_eq!(text(&failure, "test"), "TestMode");
@@ -172,10 +173,11 @@ set_env = PYTHONPATH = src\ncommands = pytest -qq {posargs}
 #[ignore = "its runners are downloads; `.ci/run test-runners` runs it"]
 fn mocha_is_found_below_each_package_manager() {
     let package = r#"{"name": "shop", "scripts": {
-        "test": "echo built >> log && mocha", "posttest": "rm -f log", "other": "touch tested"
+        "test": "./tsc && mocha", "posttest": "rm -f log", "other": "touch tested"
     }}"#;
     let files = [("package.json", package), ("test/mode.js", MOCHA_TEST)];
     let folder = require!(project(&["npm", "yarn", "pnpm"], &files));
+    write_program(&folder, "tsc", "echo built >> log");
     run_natively(&folder, "npm install --no-audit mocha@10.8.2");
     summary(&folder, "--seed 1 -- yarn other", 0);
     for command in
@@ -203,10 +205,10 @@ fn an_import_is_flaky_unless_it_never_succeeds() {
 
 #[test]
 fn a_native_line_of_make_ends_at_a_step_that_fails() {
-    let makefile = ".SHELLFLAGS = -ec\ntest:\n\tcd missing; rm -f kept\n\tgo test\n";
-    let folder = require!(project(&["make"], &[("Makefile", makefile), ("kept", "")]));
+    let makefile = ".SHELLFLAGS = -ec\ntest:\n\tcd missing; mkdir -p made\n\tgo test\n";
+    let folder = require!(project(&["make"], &[("Makefile", makefile)]));
     folder.run("test --seed 1 -- make").expect_code(2);
-    assert!(folder.join("kept").exists());
+    assert!(!folder.join("made").exists());
 }
 
 #[test]
@@ -248,10 +250,10 @@ fn a_package_manager_that_runs_the_tests_natively_is_reported() {
 #[test]
 fn the_options_of_a_makefiles_shell_hold() {
     for setting in [".SHELLFLAGS = -uc", "SHELL := /bin/sh -u", "test: .SHELLFLAGS = -uc"] {
-        let makefile = format!("{setting}\ntest:\n\trm -f ./$$NO_SUCH_FOLDER/kept\n\tgo test\n");
-        let folder = require!(project(&["make"], &[("Makefile", makefile.as_str()), ("kept", "")]));
+        let makefile = format!("{setting}\ntest:\n\tmkdir -p ./$$NO_SUCH_FOLDER/made\n\tgo test\n");
+        let folder = require!(project(&["make"], &[("Makefile", makefile.as_str())]));
         let run = folder.run("test --seed 1 --no-shrink -- make").expect_code(1);
         assert!(run.stderr.contains("because of its SHELL"), "{run}");
-        assert!(folder.join("kept").exists());
+        assert!(!folder.join("made").exists());
     }
 }

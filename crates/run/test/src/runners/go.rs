@@ -41,6 +41,7 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
         Some(word) if word.starts_with("-C=") => after_test + 1,
         _ => after_test,
     };
+    redirect_profile(&mut words, &recorder.folder().join("profile"));
     words.splice(at..at, flags);
     let (finished, calls) = recorder.run(build, &words, &[])?;
     finished.require_success()?;
@@ -58,6 +59,18 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
         Ok(Target { may_have_no_tests: true, parallel_group, package, ..target })
     };
     calls.into_iter().map(target).collect()
+}
+
+/// No test runs natively, so Go would replace the user's profile of coverage by an empty one.
+fn redirect_profile(words: &mut [String], to: &Path) {
+    let is_flag = |word: &str| word.starts_with('-') && word.ends_with("coverprofile");
+    for at in 1..words.len() {
+        if is_flag(&words[at - 1]) && !words[at - 1].contains('=') {
+            words[at] = to.display().to_string();
+        } else if words[at].split_once('=').is_some_and(|(flag, _)| is_flag(flag)) {
+            words[at] = format!("-coverprofile={}", to.display());
+        }
+    }
 }
 
 /// That of the package in a folder: its module's, and the way from there.

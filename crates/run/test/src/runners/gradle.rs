@@ -50,8 +50,9 @@ pub(super) fn targets(build: &Build<'_>) -> Result<Vec<Target>, Error> {
     ];
     let native = command_with(build, &["--init-script", &script.to_string_lossy()]);
     let (finished, calls) = recorder.run(build, &native, &variables)?;
-    finished.require_success()?;
+    // A `doLast` may have failed for lack of results. Any other failure recurs in the simulation.
     let Some(reason) = junit::refusal(&recorder, &calls) else {
+        finished.require_success()?;
         return junit::targets(build, calls);
     };
     junit::say_fallback(build, "Gradle", &reason);

@@ -88,3 +88,18 @@ fn under_gradle_sound_tests_pass_and_are_not_left_up_to_date() {
     finish(native.args(arguments.split(' ')).current_dir(folder.path()), "").expect_code(0);
     assert!(results.exists());
 }
+
+#[test]
+#[ignore = "Gradle is a download; `.ci/run test-runners` runs it"]
+fn under_gradle_a_file_that_is_put_aside_for_the_tests_comes_back() {
+    let folder = require!(gradle(JUNIT_4));
+    let steps = "test.doFirst { file('own').renameTo(file('aside')) }
+                 test.doLast { file('aside').renameTo(file('own')) }";
+    folder.write("build.gradle", &(folder.read("build.gradle") + steps));
+    folder.write("own", "mine");
+    // The build is over by then, and a whole run of Gradle would take minutes.
+    let arguments = "--seed 1 --no-shrink --timeout 1ms -- gradle test --tests *Sound*";
+    let run = folder.run(&format!("test {arguments}"));
+    assert!(run.stderr.contains("because the build has a doLast"), "{run}");
+    assert_eq!(folder.read("own"), "mine");
+}

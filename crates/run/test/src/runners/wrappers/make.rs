@@ -1,13 +1,17 @@
 //! GNU Make. A dry run lists its recipe. It then runs natively, and hands each line to the recorder,
 //! which executes only the builds of that list.
 
+use std::path::Path;
+
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 
+use super::Unwrapped;
+use super::recipe::{self, Recipe};
 use super::script::is_shell;
 use super::shell_syntax::commands;
 use super::steps::Step;
-use super::{Unwrapped, recipe};
 use crate::runners::build::Build;
+use crate::runners::dry_run::DryRun;
 use crate::runners::invocation::Invocation;
 use crate::runners::recorder::Recorder;
 
@@ -18,30 +22,42 @@ const LINE_AT: usize = 2;
 pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
     // Even a dry run executes `$(shell …)` and some lines, so it is simulated.
     let dry_run = [build.words, &DRY_RUN.map(str::to_owned)].concat();
-    let Some(output) = build.simulate(&dry_run) else { return Ok(None) };
+    let Some(DryRun { output, changed_file }) = build.simulate(&dry_run) else { return Ok(None) };
     if output.is_empty() {
         // The goal is up to date, as when a folder has its name. make would succeed without a test.
         return Ok(Some(Vec::new()));
     }
     let (recursions, lines): (Vec<_>, Vec<_>) =
         joined_lines(output).into_iter().partition(|line| only_calls_make(line));
-    if !recipe::can_split(&lines.join("\n"), build) {
+    // The dry run does not say in which folder a line would run.
+    let stays = recursions.is_empty() && !build.words.iter().any(|it| may_change_folder(it));
+    let directory = stays.then_some(build.directory.as_path());
+    if !Recipe::read(&lines.join("\n"), directory).can_split(build) {
+        return Ok(None);
+    }
+    let command = shell_line(build.words);
+    if let Some(file) = changed_file {
+        let file = file.strip_prefix(&build.directory).unwrap_or(&file).display();
+        (build.say)(&format!("simulating all of `{command}`, because its makefile changes {file}"));
         return Ok(None);
     }
     let query = [&dry_run[..], &["--print-data-base".to_owned()]].concat();
     let text = [&recursions[..], &lines[..]].concat().join("\n");
-    if build.simulate(&query).is_none_or(|database| needs_own_shell(&database, &text)) {
-        let command = shell_line(build.words);
+    if build.simulate(&query).is_none_or(|it| needs_own_shell(&it.output, &text)) {
         (build.say)(&format!("simulating all of `{command}`, because of its SHELL or .SHELLFLAGS"));
         return Ok(None);
     }
     let builds = Vec::from_iter(lines.into_iter().take_while(|line| !recipe::has_runner(line)));
-    let recorder = Recorder::new(&pass_through(&recursions, &builds))?;
+    let recorder = Recorder::new(&pass_through(&recursions, &builds, directory))?;
     // The makefile's own shell then takes the recorder for its script.
     let flags = [format!(".SHELLFLAGS={}", recorder.program()), "--jobs=1".to_owned()];
     let (finished, calls) = recorder.run(build, &[build.words, &flags].concat(), &[])?;
     finished.require_success()?;
-    tests_of(calls.into_iter().map(Invocation::from).collect(), build)
+    tests_of(calls.into_iter().map(Invocation::from).collect(), directory, build)
+}
+
+fn may_change_folder(word: &str) -> bool {
+    word.starts_with("--dir") || word.starts_with('-') && word.contains('C')
 }
 
 /// The recorder keeps a makefile's shell, but gives it only `-ec`. Whether that can change a recipe.
@@ -67,9 +83,9 @@ fn shell_setting(line: &str) -> Option<&str> {
 }
 
 /// The recorded lines can differ from those of the dry run, so they are judged again.
-fn tests_of(lines: Vec<Invocation>, build: &Build<'_>) -> Unwrapped {
+fn tests_of(lines: Vec<Invocation>, directory: Option<&Path>, build: &Build<'_>) -> Unwrapped {
     let text = Vec::from_iter(lines.iter().map(|it| it.words[LINE_AT].as_str())).join("\n");
-    if !recipe::can_split(&text, build) {
+    if !Recipe::read(&text, directory).can_split(build) {
         return Ok(None);
     }
     let mut tests = Vec::new();
@@ -88,15 +104,20 @@ fn tests_of(lines: Vec<Invocation>, build: &Build<'_>) -> Unwrapped {
 ///
 /// The recorder has replaced the makefile's flags, which may have had `-e`. Without that,
 /// `cd build; rm -rf *` could go on in the wrong folder.
-fn pass_through(recursions: &[String], builds: &[String]) -> String {
+fn pass_through(recursions: &[String], builds: &[String], directory: Option<&Path>) -> String {
+    let execute = |line: &String| {
+        let native = Recipe::read(line, directory).native_text("");
+        let [line, native] = [line.clone(), native].map(|it| shell_line(&[it]));
+        format!(r#"[ {line} != "$3" ] || exec "$1" "$2" {native}; "#)
+    };
     format!(
         r#"[ $# = 3 ] || exec /bin/sh "$0" "$(readlink /proc/$$/exe)" -ec "$1"
         [ ! -p /dev/stdout ] || exec "$1" -c "$3"
         for line in {}; do [ "$line" != "$3" ] || exec "$@"; done
         [ ! -s "$folder/order" ] || return 0
-        for line in {}; do [ "$line" != "$3" ] || exec "$@"; done"#,
+        {}:"#,
         shell_line(recursions),
-        shell_line(builds),
+        String::from_iter(builds.iter().map(execute)),
     )
 }
 

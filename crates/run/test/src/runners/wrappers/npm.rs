@@ -1,17 +1,23 @@
 //! npm, npx, pnpm and Yarn 1, which start each script through the shell of `script-shell`. They run
-//! natively, and so does the script that comes before, which mostly compiles or lints.
+//! natively, with the recorder as that shell. The script that comes before the tests then runs
+//! natively if it only builds, and otherwise in the simulation. The one after them never runs.
 
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
-use serde_json::Value;
 
+use super::Unwrapped;
+use super::package_scripts::Scripts;
+use super::recipe::{self, Recipe};
 use super::shell_syntax::commands;
 use super::steps::Step;
-use super::{Unwrapped, recipe};
 use crate::runners::build::Build;
 use crate::runners::invocation::Invocation;
 use crate::runners::recorder::Recorder;
 
-const SHELL_VARIABLE: &str = "npm_config_script_shell";
+const SHELL_VARIABLES: [&str; 3] =
+    ["npm_config_script_shell", "pnpm_config_script_shell", "YARN_SCRIPT_SHELL"];
+/// With this setting pnpm would run the scripts by itself.
+const EMULATOR_VARIABLES: [&str; 2] = ["npm_config_shell_emulator", "pnpm_config_shell_emulator"];
+const EVENT_VARIABLE: &str = "npm_lifecycle_event";
 const VALUED_OPTIONS: [&str; 5] = ["-w", "--workspace", "-C", "--prefix", "--loglevel"];
 /// The name of the script that npx makes of its command.
 const NPX_SCRIPT: &str = "npx";
@@ -33,19 +39,21 @@ pub(super) fn script_of<'a>(build: &'a Build<'_>) -> Option<&'a str> {
 
 pub(super) fn unwrap(build: &Build<'_>, script: &str) -> Unwrapped {
     let program = file_name(&build.words[0]);
-    let scripts = Scripts::read(build, script);
+    let scripts = Scripts::read(&build.directory, script);
     let is_script_of_npm = program == "npm" && script != NPX_SCRIPT;
     let names_runner = Step::of_words(&[script.to_owned()]) == Step::Test;
     let may_run = match program {
-        _ if is_script_of_npm => !commands(&scripts.before).iter().any(|it| it.is_in_background),
+        // That option would take the recorder's place.
+        _ if build.words.iter().any(|it| it.contains("script-shell")) => false,
+        _ if is_script_of_npm => true,
         "pnpm" if scripts.main.is_empty() && names_runner && build.words[1] == script => {
             let mut words = build.words.to_vec();
             words.insert(1, "exec".to_owned());
             return Ok(Some(vec![Invocation::of(words, build)]));
         }
-        "pnpm" => scripts.only_test(),
+        "pnpm" => only_test(&scripts),
         "yarn" => {
-            (scripts.only_test() || scripts.main.is_empty() && names_runner) && is_yarn_1(build)
+            (only_test(&scripts) || scripts.main.is_empty() && names_runner) && is_yarn_1(build)
         }
         _ => Step::of_words(build.words) == Step::Test,
     };
@@ -53,11 +61,15 @@ pub(super) fn unwrap(build: &Build<'_>, script: &str) -> Unwrapped {
         return Ok(None);
     }
     let event = shell_line(&[script.to_owned()]);
-    // The script that comes after the tests would look for their results, or remove their files.
+    // Other scripts are those of the packages that npx installs.
     let recorder = Recorder::new(&format!(
-        r#"case ${{npm_lifecycle_event-}} in {event}) ;; post{event}) exit ;; *) unset {SHELL_VARIABLE}; exec /bin/sh "$@" ;; esac"#
+        r#"case ${{{EVENT_VARIABLE}-}} in pre{event} | {event} | post{event}) ;; *) unset {}; exec /bin/sh "$@" ;; esac"#,
+        SHELL_VARIABLES.join(" ")
     ))?;
-    let variables = [SHELL_VARIABLE, "pnpm_config_script_shell"].map(|it| (it, recorder.program()));
+    let mut variables = Vec::from(SHELL_VARIABLES.map(|it| (it, recorder.program())));
+    if program == "pnpm" {
+        variables.extend(EMULATOR_VARIABLES.map(|it| (it, "false".to_owned())));
+    }
     let (finished, calls) = recorder.run(build, build.words, &variables)?;
     if calls.is_empty() && !is_script_of_npm {
         // One that has failed may not have got to its script.
@@ -77,33 +89,53 @@ pub(super) fn unwrap(build: &Build<'_>, script: &str) -> Unwrapped {
             invocation.variables.get("npm_package_name").filter(|_| is_script_of_npm).cloned();
         invocation.variables.entry("PATH".to_owned()).and_modify(remove_folder_of_yarn);
     }
-    Ok(Some(invocations))
+    tests_of(invocations, script, build)
 }
 
-/// The texts of a script and of those around it. One that is missing is empty.
-struct Scripts {
-    before: String,
-    main: String,
-    after: String,
+/// What is to be simulated of the scripts of all packages, which are in their order.
+fn tests_of(mut scripts: Vec<Invocation>, name: &str, build: &Build<'_>) -> Unwrapped {
+    let is = |script: &Invocation, prefix: &str| {
+        let event = script.variables.get(EVENT_VARIABLE).cloned();
+        event.or_else(|| build.variable(EVENT_VARIABLE)) == Some(format!("{prefix}{name}"))
+    };
+    let recipes = |prefix: &str| {
+        let chosen = scripts.iter().filter(|it| is(it, prefix));
+        Vec::from_iter(
+            chosen.map(|it| (text_of(it), Recipe::read(text_of(it), Some(&it.directory)))),
+        )
+    };
+    let [before, mut tests, after] = ["pre", "", "post"].map(recipes);
+    // One without a known runner is simulated whole, with its builds.
+    tests.retain(|(text, _)| recipe::has_runner(text));
+    let builds = Vec::from_iter(before.iter().chain(&tests).flat_map(|(_, it)| it.builds()));
+    let obstacle = before.iter().find_map(|(_, it)| it.first_not_native(&build.directory));
+    let obstacle = obstacle
+        .or_else(|| tests.iter().chain(&after).find_map(|(_, it)| it.undoing_step(&builds)));
+    let is_simulated_whole = obstacle.inspect(|it| recipe::say_obstacle(it, build)).is_some();
+
+    scripts.retain(|it| !is(it, "post"));
+    if is_simulated_whole {
+        // A package may need what the scripts of an earlier one have made.
+        let mut whole = Invocation::in_sequence(&scripts, build)?;
+        whole.name = scripts.last().and_then(|it| it.name.clone());
+        return Ok(Some(vec![whole]));
+    }
+    for script in scripts.extract_if(.., |it| is(it, "pre")) {
+        let text_at = script.words.len() - 1;
+        script.as_build(build, |inner| recipe::record(inner, &script.words, text_at))?;
+    }
+    Ok(Some(scripts))
 }
 
-impl Scripts {
-    fn read(build: &Build<'_>, name: &str) -> Scripts {
-        let mut paths = build.directory.ancestors().map(|it| it.join("package.json"));
-        let bytes = paths.find_map(|path| std::fs::read(path).ok()).unwrap_or_default();
-        let package: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-        let [before, main, after] = ["pre", "", "post"].map(|prefix| {
-            package["scripts"][format!("{prefix}{name}")].as_str().unwrap_or_default().to_owned()
-        });
-        Scripts { before, main, after }
-    }
+fn text_of(script: &Invocation) -> &str {
+    script.words.last().map_or("", String::as_str)
+}
 
-    /// Whether the main one starts a known runner, and the others only build.
-    fn only_test(&self) -> bool {
-        let mut others = commands(&self.before).into_iter().chain(commands(&self.after));
-        recipe::has_runner(&self.main)
-            && others.all(|it| matches!(Step::of(&it), Step::Neutral | Step::Build))
-    }
+/// Whether the main script starts a known runner, and the steps of the others are known.
+fn only_test(scripts: &Scripts) -> bool {
+    let mut others = commands(&scripts.before).into_iter().chain(commands(&scripts.after));
+    recipe::has_runner(&scripts.main)
+        && others.all(|it| !matches!(Step::of(&it), Step::Test | Step::Unknown))
 }
 
 /// Later versions have a shell of their own.

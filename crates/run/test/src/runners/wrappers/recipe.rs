@@ -1,7 +1,8 @@
 //! A list of commands for the shell: builds, then tests, then perhaps reports and a clean-up.
 //!
 //! The builds run natively, and the tests are recorded. What follows them does not run at all, since
-//! it would look for their results, or remove their files.
+//! it would look for their results, or remove their files. So no native step may need to be undone:
+//! a recipe with any other change before its tests is not split, and makes it in the simulation.
 
 use std::path::Path;
 
@@ -9,69 +10,130 @@ use quorate_history::Error;
 use quorate_linux::TEMPORARY_FOLDERS;
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 
+use super::package_scripts::step_of_script;
 use super::shell_syntax::{Command, commands};
 use super::steps::{Step, is_compiled_runner};
 use crate::runners::build::Build;
 use crate::runners::invocation::Invocation;
 use crate::runners::recorder::Recorder;
 
+pub(super) struct Recipe<'a> {
+    text: &'a str,
+    steps: Vec<(Step, Command)>,
+}
+
+impl<'a> Recipe<'a> {
+    /// `directory` is where it starts, if that is known. It tells which scripts npm would run.
+    pub(super) fn read(text: &'a str, mut directory: Option<&Path>) -> Recipe<'a> {
+        let mut steps = Vec::new();
+        for command in commands(text) {
+            let of_script = directory.and_then(|directory| step_of_script(&command, directory));
+            if command.words.first().is_some_and(|it| it == "cd") {
+                directory = None;
+            }
+            steps.push((of_script.unwrap_or_else(|| Step::of(&command)), command));
+        }
+        Recipe { text, steps }
+    }
+
+    /// Whether its tests can be simulated without its other steps. If a step prevents that, it says so.
+    pub(super) fn can_split(&self, build: &Build<'_>) -> bool {
+        if !has_runner(self.text) {
+            return false;
+        }
+        let obstacle = self.obstacle(&build.directory);
+        obstacle.inspect(|it| say_obstacle(it, build)).is_none()
+    }
+
+    /// The first command that keeps the recipe of a project in `directory` from being split.
+    fn obstacle(&self, directory: &Path) -> Option<&Command> {
+        let first = self.first_test();
+        let end = self.end_of_tests();
+        let found = self.steps.iter().enumerate().find(|&(at, (step, command))| match step {
+            Step::Unknown => true,
+            Step::Neutral | Step::Check | Step::Test => false,
+            Step::Build if at < first => names_hidden_file(command, directory),
+            // All tests get the files as the last build has left them.
+            Step::Build | Step::Edit => at < end,
+        });
+        let builds = Vec::from_iter(self.builds());
+        found.map(|(_, (_, command))| command).or_else(|| self.undoing_step(&builds))
+    }
+
+    /// For one that comes before the tests: the first command that is neither harmless nor a build.
+    pub(super) fn first_not_native(&self, directory: &Path) -> Option<&Command> {
+        let found = self.steps.iter().find(|(step, command)| match step {
+            Step::Neutral | Step::Check => false,
+            Step::Build => names_hidden_file(command, directory),
+            Step::Edit | Step::Test | Step::Unknown => true,
+        });
+        found.map(|(_, command)| command)
+    }
+
+    /// Those before its tests, or all if it has none.
+    pub(super) fn builds(&self) -> impl Iterator<Item = &Command> {
+        let before = self.steps[..self.first_test()].iter();
+        before.filter(|(step, _)| *step == Step::Build).map(|(_, command)| command)
+    }
+
+    /// The first command after its tests, or of all if it has none, that may undo one of these builds.
+    /// Such a build was meant only for the tests, as when it installs another version of a library.
+    pub(super) fn undoing_step(&self, builds: &[&Command]) -> Option<&Command> {
+        let is_built = |file: &str| builds.iter().flat_map(|it| files_of(it)).any(|it| it == file);
+        let found = self.steps[self.end_of_tests()..].iter().find(|(step, command)| match step {
+            Step::Neutral | Step::Check => false,
+            Step::Edit if only_removes(command) => files_of(command).any(is_built),
+            Step::Edit if Step::of_words(&command.words) == Step::Check => false,
+            _ => !builds.is_empty(),
+        });
+        found.map(|(_, command)| command)
+    }
+
+    /// The text with `recorder` before each test, and with no other step but the builds before them.
+    pub(super) fn native_text(&self, recorder: &str) -> String {
+        let first_test = self.first_test();
+        let mut native = self.text.to_owned();
+        for (at, (step, command)) in self.steps.iter().enumerate().rev() {
+            match step {
+                Step::Test => native.insert_str(command.span.start, &format!("{recorder} ")),
+                Step::Neutral => {}
+                Step::Build if at < first_test => {}
+                _ => native.replace_range(command.span.clone(), "true"),
+            }
+        }
+        native
+    }
+
+    fn first_test(&self) -> usize {
+        self.steps.iter().position(|(step, _)| *step == Step::Test).unwrap_or(self.steps.len())
+    }
+
+    fn end_of_tests(&self) -> usize {
+        self.steps.iter().rposition(|(step, _)| *step == Step::Test).map_or(0, |last| last + 1)
+    }
+}
+
 pub(super) fn has_runner(text: &str) -> bool {
     commands(text).iter().any(|it| Step::of_words(&it.words) == Step::Test)
 }
 
-/// Whether its tests can be simulated without its other steps. If a step prevents that, it says so.
-pub(super) fn can_split(text: &str, build: &Build<'_>) -> bool {
-    if !has_runner(text) {
-        return false;
-    }
-    let commands = commands(text);
-    let Some(obstacle) = obstacle(&commands, &build.directory) else { return true };
+pub(super) fn say_obstacle(obstacle: &Command, build: &Build<'_>) {
     let step = match obstacle.words.first() {
         Some(program) => format!("its step `{program}`"),
         None => "its syntax".to_owned(),
     };
     (build.say)(&format!("simulating all of `{}`, because of {step}", shell_line(build.words)));
-    false
 }
 
-/// The first command that keeps the recipe of a project in `directory` from being split.
-fn obstacle<'a>(commands: &'a [Command], directory: &Path) -> Option<&'a Command> {
-    let is_test = |command: &Command| Step::of(command) == Step::Test;
-    let first = commands.iter().position(is_test).unwrap_or(0);
-    let last = commands.iter().rposition(is_test).unwrap_or(0);
-    let found = commands.iter().enumerate().find(|&(at, command)| match Step::of(command) {
-        Step::Unknown => true,
-        Step::Build if at < first => names_hidden_file(command, directory),
-        // All tests get the files as the last build has left them.
-        Step::Build if at < last => true,
-        Step::Build => may_restore(command, &commands[..first]),
-        Step::Neutral | Step::Test => false,
-    });
-    found.map(|(_, command)| command)
+fn only_removes(command: &Command) -> bool {
+    let program = command.words.first().map(|it| file_name(it));
+    matches!(program, Some("rm" | "rimraf")) && !command.writes_file
 }
 
-/// Whether a step after the tests may restore a file of the user's that an earlier one has changed.
-fn may_restore(command: &Command, earlier: &[Command]) -> bool {
-    let is_named = |file: String| {
-        let words = earlier.iter().flat_map(|it| &it.words);
-        words.flat_map(|word| word.split(['=', '>'])).any(|it| file_name(it) == file_name(&file))
-    };
-    command.words.first().is_some_and(|it| file_name(it) == "cp")
-        || written_files(command).into_iter().any(is_named)
-        || changes_dependencies(command) && earlier.iter().any(changes_dependencies)
-}
-
-/// The files into which its output may be redirected.
-fn written_files(command: &Command) -> Vec<String> {
-    let line = command.words.join(" ");
-    let files = line.split('>').skip(1).filter_map(|rest| rest.split_whitespace().next());
-    files.filter(|it| command.writes_file && *it != "/dev/null").map(str::to_owned).collect()
-}
-
-/// As `go mod edit`, `go get`, `npm install` and `uv sync` do.
-fn changes_dependencies(command: &Command) -> bool {
-    let is_verb = |word: &String| ["mod", "get", "install", "ci", "sync"].contains(&word.as_str());
-    Step::of(command) == Step::Build && command.words.iter().any(is_verb)
+/// The names in the paths that it may have among its arguments.
+fn files_of(command: &Command) -> impl Iterator<Item = &str> {
+    let names = command.words.iter().skip(1).flat_map(|word| word.split(['=', '/']));
+    names.filter(|name| !name.starts_with('-') && !name.trim_matches('.').is_empty())
 }
 
 /// A run has temporary folders of its own, so it would miss what a native step has left there.
@@ -89,24 +151,11 @@ pub(super) fn record(
 ) -> Result<Vec<Invocation>, Error> {
     let recorder = Recorder::new(":")?;
     let mut words = shell.to_vec();
-    words[text_at] = native_text(&shell[text_at], &shell_line(&recorder.words()));
+    let recipe = Recipe::read(&shell[text_at], Some(&build.directory));
+    words[text_at] = recipe.native_text(&shell_line(&recorder.words()));
     let (finished, calls) = recorder.run(build, &words, &[])?;
     finished.require_success()?;
     Ok(calls.into_iter().map(Invocation::from).collect())
-}
-
-fn native_text(text: &str, recorder: &str) -> String {
-    let commands = commands(text);
-    let first_test = commands.iter().position(|it| Step::of(it) == Step::Test);
-    let mut native = text.to_owned();
-    for command in commands[first_test.unwrap_or(commands.len())..].iter().rev() {
-        match Step::of(command) {
-            Step::Test => native.insert_str(command.span.start, &format!("{recorder} ")),
-            Step::Build | Step::Unknown => native.replace_range(command.span.clone(), "true"),
-            Step::Neutral => {}
-        }
-    }
-    native
 }
 
 /// A later command may use the files of an earlier one, so they stay together. Go's and Cargo's
@@ -124,7 +173,7 @@ pub(super) fn grouped(tests: Vec<Invocation>, build: &Build<'_>) -> Result<Vec<I
 #[test]
 fn only_known_builds_around_known_tests_run_natively() {
     for (text, expected) in [
-        ("go vet && A='b c' go test 2>&1", Some("go vet && A='b c' RECORD go test 2>&1")),
+        ("go vet && A='b c' go test 2>&1", Some("true && A='b c' RECORD go test 2>&1")),
         (
             "cd \"$(dirname \"$0\")\" # a | b\nexec pytest",
             Some("cd \"$(dirname \"$0\")\" # a | b\nexec RECORD pytest"),
@@ -134,16 +183,26 @@ fn only_known_builds_around_known_tests_run_natively() {
             Some("RECORD go test \\\n `go list ./... | grep -v x`"),
         ),
         (
-            "rm -f a; uv run -p 3.12 python -m pytest; rm -f a",
-            Some("rm -f a; RECORD uv run -p 3.12 python -m pytest; true"),
+            "uv sync; uv run -p 3.12 python -m pytest; rm -f a",
+            Some("uv sync; RECORD uv run -p 3.12 python -m pytest; true"),
         ),
         ("jest; echo ok > passed", Some("RECORD jest; true")),
-        ("touch /tmp/shop/a; jest", Some("touch /tmp/shop/a; RECORD jest")),
-        ("touch /tmp/a; jest", None),
+        ("mkdir -p /tmp/shop/a; jest", Some("mkdir -p /tmp/shop/a; RECORD jest")),
+        ("mkdir -p /tmp/a; jest", None),
+        ("tsc >/dev/null; eslint --fix .; jest", Some("tsc >/dev/null; true; RECORD jest")),
+        ("npm install -s; jest; rm -rf a", Some("npm install -s; RECORD jest; true")),
+        ("npm install react@17; jest", None),
+        ("cp .env.test .env; jest", None),
+        ("rm -rf data; jest", None),
+        ("echo a >>log; jest", None),
+        ("tsc >&log; jest", None),
+        ("npm run build; jest", None),
+        ("mkdir -p a/b; jest; rm -rf ./a", None),
+        ("pip install six==1; pytest; pip install six==2", None),
         ("cp a saved; cp b a; jest; cp saved a", None),
         ("echo a >cfg; jest; echo '<b>c' > ./cfg", None),
         ("go mod edit -replace a=b; go test; go mod edit -dropreplace a", None),
-        ("go mod tidy; go test; go tool cover > a", Some("go mod tidy; RECORD go test; true")),
+        ("go mod tidy; go test; go tool cover > a", Some("true; RECORD go test; true")),
         ("go test -exec sudo", None),
         ("jest; go test -args -c a", Some("RECORD jest; RECORD go test -args -c a")),
         ("go build", None),
@@ -161,8 +220,8 @@ fn only_known_builds_around_known_tests_run_natively() {
         ("for it in a b; do\npytest\ndone", None),
         ("echo <<END\npytest\nEND", None),
     ] {
-        let is_split =
-            has_runner(text) && obstacle(&commands(text), Path::new("/tmp/shop")).is_none();
-        assert_eq!(is_split.then(|| native_text(text, "RECORD")).as_deref(), expected, "{text}");
+        let recipe = Recipe::read(text, None);
+        let is_split = has_runner(text) && recipe.obstacle(Path::new("/tmp/shop")).is_none();
+        assert_eq!(is_split.then(|| recipe.native_text("RECORD")).as_deref(), expected, "{text}");
     }
 }

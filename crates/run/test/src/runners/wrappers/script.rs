@@ -2,8 +2,9 @@
 
 use quorate_run_core::front_ends::caller::file_name;
 
+use super::Unwrapped;
+use super::recipe::{self, Recipe};
 use super::steps::Step;
-use super::{Unwrapped, recipe};
 use crate::runners::build::Build;
 
 const SHELLS: [&str; 3] = ["sh", "dash", "bash"];
@@ -12,7 +13,7 @@ const MAX_SCRIPT_BYTES: u64 = 64 << 10;
 
 pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
     let Some((words, text_at)) = with_text(build) else { return Ok(None) };
-    if !recipe::can_split(&words[text_at], build) {
+    if !Recipe::read(&words[text_at], Some(&build.directory)).can_split(build) {
         return Ok(None);
     }
     recipe::grouped(recipe::record(build, &words, text_at)?, build).map(Some)

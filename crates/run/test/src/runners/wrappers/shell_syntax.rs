@@ -18,6 +18,12 @@ pub(super) struct Command {
     pub(super) is_in_background: bool,
 }
 
+impl Command {
+    pub(super) fn stands_alone(&self) -> bool {
+        !self.is_entangled && !self.is_in_background
+    }
+}
+
 pub(super) fn commands(text: &str) -> Vec<Command> {
     Reader { text, characters: text.char_indices().peekable() }.commands_until(None)
 }
@@ -86,7 +92,11 @@ impl Reader<'_> {
                     word.push('$');
                 }
                 '>' if quote.is_none() => {
-                    command.writes_file |= !self.take('&');
+                    self.take('>');
+                    let rest = self.characters.peek().map_or("", |it| &self.text[it.0..]);
+                    let is_no_file = |it: &str| rest.trim_start().starts_with(it);
+                    command.writes_file |= !["&1", "&2", "/dev/null"].into_iter().any(is_no_file);
+                    self.take('&');
                     word.push(next);
                 }
                 _ => word.push(next),

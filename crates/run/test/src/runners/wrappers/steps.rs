@@ -1,4 +1,4 @@
-//! What a command of a recipe does, by its words. Only what is listed here ever runs natively.
+//! What a command of a recipe does, by its words. Only builds and neutral ones ever run natively.
 
 use quorate_run_core::front_ends::caller::file_name;
 
@@ -14,22 +14,34 @@ const OTHER_RUNNERS: &[&str] = &[
 ];
 /// These run a runner that is among their arguments, and have to stay around it.
 const HOSTS: &[&str] = &["coverage run", "nyc", "c8", "node"];
-/// They give the same result each time, can be repeated, and leave no process behind.
+/// They write only what they derive from the sources, can be repeated, and leave no process behind.
 #[rustfmt::skip]
 const BUILDS: &[&str] = &[
-    // Compilers and installers
     "cc", "c++", "gcc", "g++", "clang", "clang++", "ar", "protoc", "javac", "tsc", "babel", "rollup",
-    "esbuild", "tsup", "go build", "go generate", "go install", "go mod", "go get", "go clean",
-    "cargo build", "cargo fetch", "pip install", "pip3 install", "venv", "virtualenv", "uv sync",
-    "uv venv", "uv pip install", "poetry install", "pdm install", "npm ci", "npm install",
-    "npm run build", "npm run compile", "yarn install", "yarn build", "pnpm install", "pnpm build",
-    // Linters
-    "go vet", "go fmt", "gofmt", "golangci-lint", "staticcheck", "cargo check", "cargo clippy",
-    "cargo fmt", "ruff", "flake8", "black", "isort", "mypy", "pylint", "eslint", "prettier", "standard",
-    "xo", "tsd", "npm run lint", "yarn lint", "pnpm lint",
-    // Reports of coverage, and files
+    "esbuild", "tsup", "swc", "webpack", "vite build", "go build", "go generate", "go install",
+    "go mod download", "go mod vendor", "go clean", "cargo build", "cargo fetch", "pip install",
+    "pip3 install", "venv", "virtualenv", "uv sync", "uv venv", "uv pip install", "poetry install",
+    "pdm install", "npm ci", "mkdir -p",
+];
+/// These are builds too, unless they name a package, which they would add to the manifest.
+const INSTALLERS: &[&str] = &["npm install", "yarn install", "pnpm install"];
+/// No test needs them. An option or a file of settings lets many of them rewrite the sources.
+#[rustfmt::skip]
+const CHECKS: &[&str] = &[
+    // Linters and formatters
+    "go vet", "go fmt", "gofmt", "go mod tidy", "go mod verify", "golangci-lint", "staticcheck",
+    "cargo check", "cargo clippy", "cargo fmt", "ruff", "flake8", "black", "isort", "mypy", "pylint",
+    "eslint", "prettier", "standard", "semistandard", "xo", "tsd", "biome", "jshint", "tslint",
+    "npm run lint", "yarn lint", "pnpm lint",
+    // Reports of coverage
     "go tool cover", "coverage erase", "coverage combine", "coverage report", "coverage html",
-    "coverage xml", "mkdir -p", "rm -f", "rm -rf", "rm -fr", "cp", "touch",
+    "coverage xml", "nyc report", "c8 report",
+];
+/// They are no tests, but the files that they change may be the user's own.
+#[rustfmt::skip]
+const EDITS: &[&str] = &[
+    "rm", "rimraf", "cp", "touch", "go get", "go mod", "npm run build", "npm run compile",
+    "yarn build", "pnpm build",
 ];
 /// They change nothing outside of their shell.
 #[rustfmt::skip]
@@ -60,6 +72,8 @@ const VALUED_OPTIONS: &[&str] = &[
 pub(super) enum Step {
     Neutral,
     Build,
+    Check,
+    Edit,
     Test,
     /// It may be a server, a test of its own, or a deployment.
     Unknown,
@@ -67,10 +81,11 @@ pub(super) enum Step {
 
 impl Step {
     pub(super) fn of(command: &Command) -> Step {
-        let stands_alone = !command.is_entangled && !command.is_in_background;
         match Step::of_words(&command.words) {
-            _ if !stands_alone || !command.substitutions.iter().all(is_query) => Step::Unknown,
-            Step::Neutral if command.writes_file => Step::Build,
+            _ if !command.stands_alone() || !command.substitutions.iter().all(is_query) => {
+                Step::Unknown
+            }
+            Step::Neutral | Step::Build | Step::Check if command.writes_file => Step::Edit,
             Step::Test if command.writes_file => Step::Unknown,
             step => step,
         }
@@ -84,6 +99,13 @@ impl Step {
             Step::Neutral
         } else if is_among(BUILDS, words) || only_compiles_tests(words) {
             Step::Build
+        } else if is_among(INSTALLERS, words) {
+            let names_package = words[2..].iter().any(|it| !it.starts_with(['-', '>']));
+            if names_package { Step::Edit } else { Step::Build }
+        } else if is_among(CHECKS, words) {
+            Step::Check
+        } else if is_among(EDITS, words) {
+            Step::Edit
         } else if words.iter().any(|it| it.split('=').next() == Some("-exec")) {
             // The recorder would need that flag of `go test`.
             Step::Unknown

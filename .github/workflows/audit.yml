@@ -18,5 +18,7 @@ jobs:
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - run: cargo install --locked cargo-audit
       - run: cargo audit

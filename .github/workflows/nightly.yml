@@ -50,6 +50,8 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - uses: Swatinem/rust-cache@v2
       - run: cargo run --locked --release -- sim --for 90m
       - uses: actions/upload-artifact@v4

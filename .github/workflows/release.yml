@@ -21,6 +21,8 @@ jobs:
       contents: write
     steps:
       - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - name: The tag is the manifest's version, and the changelog has its notes
         run: |
           version=${GITHUB_REF_NAME#v}

@@ -38,6 +38,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
+          persist-credentials: false
           # The upgrade, the public API and the linters start from earlier releases.
           fetch-depth: 0
       - if: inputs.steps == 'test'
@@ -49,6 +50,7 @@ jobs:
       - uses: actions/checkout@v4
         if: contains(inputs.steps, 'public-histories')
         with:
+          persist-credentials: false
           repository: anishathalye/porcupine
           ref: v1.3.1
           path: target/porcupine

@@ -15,6 +15,10 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The tests get no token. So all history is fetched now, for `only-changed`.
+          persist-credentials: false
+          fetch-depth: 0
       - uses: ./packaging/github-action
         with:
           archive: ${{ vars.QUORATE_ARCHIVE }}

@@ -20,6 +20,9 @@ inputs:
   pack-env:
     description: Variables whose values a packed failure contains, besides those that describe the machine
     default: ""
+  pack-files:
+    description: Files whose credentials a packed failure may contain. A failure that needs any other is not uploaded
+    default: ""
   artifact-name:
     description: The name of the artifact with the failures, which must be unique in the workflow's run
     default: quorate-failures
@@ -47,6 +50,7 @@ runs:
         INPUT_ARGUMENTS: ${{ inputs.arguments }}
         INPUT_ONLY_CHANGED: ${{ inputs.only-changed }}
         INPUT_PACK_ENV: ${{ inputs.pack-env }}
+        INPUT_PACK_FILES: ${{ inputs.pack-files }}
       run: exec python3 -I "$GITHUB_ACTION_PATH/campaign.py"
     - if: always() && steps.campaign.outputs.failures != ''
       uses: actions/upload-artifact@v4

@@ -37,6 +37,7 @@ def main() -> int:
     restore_locale()
     # The tests inherit what remains of the environment.
     variables = os.environ.pop("INPUT_PACK_ENV").split()
+    files = os.environ.pop("INPUT_PACK_FILES").split()
     only_changed = os.environ.pop("INPUT_ONLY_CHANGED").lower() == "true"
     try:
         arguments = shlex.split(os.environ.pop("INPUT_ARGUMENTS").replace("\\\n", ""))
@@ -57,9 +58,12 @@ def main() -> int:
     failures = sorted(folder for folder, _ in failures_in(results) - earlier)
     if failures:
         artifact = Path(tempfile.mkdtemp(prefix="quorate-failures-", dir=os.environ["RUNNER_TEMP"]))
-        append("GITHUB_OUTPUT", f"failures={artifact}")
         pack_flags = [f"--images={path}" for path in images] + [f"--env={name}" for name in variables]
+        pack_flags += [f"--include={path}" for path in files]
         notes = "\n".join(keep(failure, artifact, pack_flags) for failure in failures)
+        # Only now is it certain that the folder has no archive that is still being masked.
+        if any(path.is_file() for path in artifact.rglob("*")):
+            append("GITHUB_OUTPUT", f"failures={artifact}")
         print(notes)
         summarize("Failures in the artifact", notes)
     return code
@@ -149,14 +153,16 @@ def keep(failure: Path, artifact: Path, pack_flags: list[str]) -> str:
     # upload-artifact refuses the characters that Windows does, and leaves out hidden folders.
     copy = artifact / re.sub(r'^\.|["*:<>?|\r\n]', "_", failure.name)
     try:
-        shutil.copytree(failure, copy, dirs_exist_ok=True)
-        # A run of the store's simulator has no programs to pack.
+        # A run of the store's simulator has no programs to pack, and has seen nothing of this machine.
         if b'subject = "run"' not in (failure / "repro.toml").read_bytes().splitlines():
+            shutil.copytree(failure, copy, dirs_exist_ok=True)
             return shlex.join(["quorate", "replay", copy.name])
+        # The folder's logs and traces may quote any file that a run has read. A replay writes them again.
+        copy.mkdir(exist_ok=True)
         warnings = pack(failure, copy / "repro.tar.gz", pack_flags)
         return shlex.join(["quorate", "replay", f"{copy.name}/repro.tar.gz"]) + f"\n{warnings}"
     except subprocess.CalledProcessError as error:
-        return f"{copy.name} could not be packed:\n{error.stderr}"
+        return f"{copy.name} could not be packed, so nothing of it is uploaded:\n{error.stderr}"
     except OSError as error:
         return f"{copy.name} could not be copied: {error}"
 

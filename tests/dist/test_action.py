@@ -125,6 +125,16 @@ class Campaign(Job):
         self.finish(self.start("campaign", arguments=arguments, **{"pack-env": "TOKEN UNSET"}), 1)
         self.assert_artifact_replays(self.read("GITHUB_STEP_SUMMARY"))
 
+    def test_a_failure_that_needs_a_credential_is_uploaded_only_on_request(self) -> None:
+        (self.workspace / ".env").write_text("API_KEY=made-up-for-this-test\n")
+        arguments = "test --from 1 --runs 1 --no-shrink -- sh -c '. ./.env; echo $API_KEY; exit 1'"
+        self.assertIn("needs a credential", self.campaign(1, arguments))
+        self.assertNotIn("failures", self.outputs())
+        self.finish(self.start("campaign", arguments=arguments, **{"pack-files": ".env"}), 1)
+        self.assert_artifact_replays(self.read("GITHUB_STEP_SUMMARY"))
+        files = [path.name for path in Path(self.outputs()["failures"]).rglob("*") if path.is_file()]
+        self.assertEqual(files, ["repro.tar.gz"])
+
     def test_a_failure_of_the_store_is_kept_by_its_own_step_only(self) -> None:
         self.assert_artifact_replays(self.campaign(1, "sim lease-reads --mistake stale-read --from 1 --no-shrink"))
         self.assertIn("found no failure", self.campaign(0, PASSING))

@@ -1,6 +1,5 @@
 //! `quorate pack`: writes a failure of `quorate run` into one archive that replays elsewhere.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -15,7 +14,7 @@ use quorate_engine::campaign::repro;
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run_core::Plan;
-use quorate_run_core::archive::{Packed, try_pack};
+use quorate_run_core::archive::{Allowed, Packed, try_pack};
 use serde_json::json;
 
 use super::doctor::warn_of_host;
@@ -44,6 +43,9 @@ pub(crate) struct PackArgs {
     /// such as PATH, HOME, TZ and LANG
     #[arg(long)]
     machine_env: bool,
+    /// Write the archive even if the run needs a credential in this file; may be given several times
+    #[arg(long, value_name = "FILE")]
+    include: Vec<PathBuf>,
     #[command(flatten)]
     project: ProjectArgs,
 }
@@ -76,7 +78,11 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         return Err(Error::with_remedy(what, "remove it, or name another file with --out"));
     }
     warn_of_host(output);
-    let work = || try_pack(&plan, expected.violation.as_deref(), &build_info::current(), &archive);
+    // A file of an image has no path here.
+    let files = args.include.iter().flat_map(|it| [Some(it.clone()), it.canonicalize().ok()]);
+    let allowed = Allowed { files: files.flatten().collect(), variables: args.env.clone() };
+    let violation = expected.violation.as_deref();
+    let work = || try_pack(&plan, violation, &build_info::current(), &allowed, &archive);
     let packed = Interrupt::listen()?.cancelling(work)?;
     let bytes = archive.metadata().map_err(|error| Error::unreadable(&archive, &error))?.len();
     if packed.outcome.trace_hash.to_string() != expected.trace_hash {
@@ -86,7 +92,7 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         );
     }
     warn_of_variables(&packed, output);
-    warn_of_dot_files(&packed, output);
+    warn_of_credentials(&packed, output);
     if !output.is_json() {
         output.data(describe(&packed, &included, &archive, bytes));
         return Ok(Exit::Success);
@@ -98,12 +104,18 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         "bytes": bytes,
         "trace_hash": packed.outcome.trace_hash.to_string(),
         "files": Vec::from_iter(files),
-        "listed": Vec::from_iter(packed.listed.iter().map(|it| it.to_string_lossy())),
+        "listed": texts(&packed.listed),
+        "masked": texts(&packed.masked),
+        "with_credentials": texts(&packed.with_credentials),
         "names": packed.names,
         "included_variables": included,
         "needed_variables": packed.needed_variables,
     }));
     Ok(Exit::Success)
+}
+
+fn texts(paths: &[PathBuf]) -> Vec<String> {
+    paths.iter().map(|it| it.to_string_lossy().into_owned()).collect()
 }
 
 /// A name that the run lacks is no error, since one script packs on machines that differ, and a CI
@@ -132,19 +144,13 @@ fn warn_of_variables(packed: &Packed, output: &Output) {
     }
 }
 
-/// Tools keep their tokens in such files, and read them whether they need them or not.
-fn warn_of_dot_files(packed: &Packed, output: &Output) {
-    let home = std::env::var_os("HOME").and_then(|home| Path::new(&home).canonicalize().ok());
-    let Some(home) = home else { return };
-    let entries =
-        packed.files.iter().filter_map(|(it, _)| it.strip_prefix(&home).ok()?.iter().next());
-    let hidden = BTreeSet::from_iter(entries.filter(|it| it.as_encoded_bytes().starts_with(b".")));
-    let names =
-        Vec::from_iter(hidden.into_iter().map(|it| format!("~/{}", shell_path(Path::new(it)))));
-    if !names.is_empty() {
+fn warn_of_credentials(packed: &Packed, output: &Output) {
+    let files = Vec::from_iter(packed.with_credentials.iter().map(shell_path));
+    if !files.is_empty() {
         output.warning(format_args!(
-            "the archive has what the run has read of {}, which may hold passwords or tokens",
-            names.join(", ")
+            "the archive has the credentials that the run needs in {}, which git tracks or \
+             --include names",
+            files.join(", ")
         ));
     }
 }
@@ -160,7 +166,8 @@ fn default_name(what: &Path) -> PathBuf {
 fn describe(packed: &Packed, variables: &[String], archive: &Path, bytes: u64) -> String {
     let mut text = String::new();
     for (path, len) in &packed.files {
-        let _ = writeln!(text, "{len:>11}  {}", shell_path(path));
+        let note = if packed.masked.contains(path) { "  (masked)" } else { "" };
+        let _ = writeln!(text, "{len:>11}  {}{note}", shell_path(path));
     }
     for folder in &packed.listed {
         let _ = writeln!(text, "{:>11}  {}", "names in", shell_path(folder));
@@ -173,7 +180,7 @@ fn describe(packed: &Packed, variables: &[String], archive: &Path, bytes: u64) -
         "{text}\n\
          packed   the {files} above, the repro file with its commands and their environment,\n         \
          and {} of files and folders without their contents\n\
-         archive  {archive}, {:.1} MiB; look for secrets in the list before you send it\n\
+         archive  {archive}, {:.1} MiB\n\
          trace    {}, reproduced from the archive\n\
          replay   quorate replay {archive}",
         plural(packed.names as u64, "name"),

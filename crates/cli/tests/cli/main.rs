@@ -33,6 +33,7 @@ mod model;
 mod old_data_directory;
 mod operators_guide;
 mod pack;
+mod pack_credentials;
 mod porcupine;
 mod prerequisites;
 mod prove;

@@ -10,7 +10,7 @@ use quorate_engine::campaign::Program;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::{Nanos, Seed};
 use quorate_run::Cluster;
-use quorate_run::archive::{try_pack, try_unpack};
+use quorate_run::archive::{Allowed, try_pack, try_unpack};
 use quorate_run_test::{Settings, prepare};
 
 use crate::writable_layer::folder_made_by;
@@ -71,7 +71,8 @@ fn an_archive_has_only_those_of_the_callers_values_that_were_asked_for() {
         }
         let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let archive = folder.path().join("test.tar.gz");
-        let packed = try_pack(&plan, None, &Program::default(), &archive).unwrap();
+        let packed =
+            try_pack(&plan, None, &Program::default(), &Allowed::default(), &archive).unwrap();
         assert_eq!(packed.needed_variables.iter().any(|it| it == names[0]), !is_asked_for);
         let mut bytes = Vec::new();
         flate2::read::GzDecoder::new(File::open(&archive).unwrap())

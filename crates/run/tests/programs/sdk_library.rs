@@ -8,7 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{repro, shrink_schedule};
-use quorate_run::archive::{try_pack, try_unpack};
+use quorate_run::archive::{Allowed, try_pack, try_unpack};
 use quorate_run::{Cluster, Plan};
 use quorate_testing::{need, require};
 
@@ -85,7 +85,14 @@ fn an_archive_replays_with_the_libraries_that_it_brings() {
     let command = "sh -c \"grep -ao fuzz_coin_.... /usr/lib/libvoidstar.so; echo up; sleep 9\"";
     let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let archive = folder.path().join("run.tar");
-    try_pack(&node(command).schedule(Seed(1)), None, &Default::default(), &archive).unwrap();
+    try_pack(
+        &node(command).schedule(Seed(1)),
+        None,
+        &Default::default(),
+        &Allowed::default(),
+        &archive,
+    )
+    .unwrap();
 
     let mut bytes = Vec::new();
     flate2::read::GzDecoder::new(&*std::fs::read(&archive).unwrap())

@@ -4,12 +4,12 @@
 //! their place, most runs would take another course. So each variable gets a row of `x` as long as
 //! its value, unless that changes the run. Only the few others are left to the receiver.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_history::Error;
 
+use super::halving::accept_most;
 use crate::Plan;
 
 /// Enough to find about five variables among a hundred by halving.
@@ -29,16 +29,14 @@ pub(super) fn with_masks(plan: &Plan) -> Result<Plan, Error> {
     let wanted = trace_of(&plan)?;
     let (single, others): (Vec<_>, Vec<_>) =
         names.into_iter().partition(|name| OFTEN_NEEDED.contains(&name.as_str()));
-    let mut groups = VecDeque::from_iter(single.chunks(1).chain([&others[..]]));
-    for _ in 0..MAX_TRIALS {
-        let Some(group) = groups.pop_front() else { break };
+    accept_most(single.chunks(1).chain([&others[..]]), MAX_TRIALS, |group| {
         let trial = masked(&plan, group);
-        if trace_of(&trial).is_ok_and(|trace| trace == wanted) {
+        let is_same = trace_of(&trial).is_ok_and(|trace| trace == wanted);
+        if is_same {
             plan = trial;
-        } else if group.len() > 1 {
-            groups.extend(group.chunks(group.len().div_ceil(2)));
         }
-    }
+        is_same
+    });
     Ok(plan)
 }
 

@@ -3,8 +3,12 @@
 //! An archive is a `tar.gz` with a manifest, the repro file, and the contents of the files below
 //! `root`. Those of images follow below `images`, and quorate's own libraries below `libraries`.
 
+mod audience;
+mod credentials;
+mod halving;
 pub(crate) mod machine;
 mod manifest;
+mod masked_files;
 mod masked_variables;
 mod pack;
 mod packed_image;
@@ -15,7 +19,7 @@ use std::path::Path;
 use quorate_linux::host_files::head_of;
 
 pub use self::machine::Difference;
-pub use self::pack::{Packed, try_pack};
+pub use self::pack::{Allowed, Packed, try_pack};
 pub use self::unpack::{Unpacked, try_unpack};
 #[expect(deprecated, reason = "the released names stay")]
 pub use self::{pack::pack, unpack::unpack};

@@ -1,6 +1,6 @@
 //! Runs a plan, and writes it into an archive with the files that it has used.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Write as _};
 use std::path::{Component, Path, PathBuf};
@@ -11,16 +11,23 @@ use flate2::write::GzEncoder;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _};
 use quorate_engine::campaign::{Expected, Outcome, Program};
 use quorate_history::Error;
+use quorate_history::user_text::shell_path;
 use quorate_image::Image;
 use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
+use tempfile::NamedTempFile;
 
+use super::audience::{Audience, Audiences};
 use super::machine::Machine;
 use super::manifest::{Entry, FORMAT, FORMAT_WITH_IMAGES, Manifest};
+use super::masked_files::{Candidates, Mask, Masking, secrets_of};
 use super::masked_variables::with_masks;
 use super::packed_image::{Member, PackedImage};
 use super::{CONTENTS, LIBRARIES, MANIFEST, REPRO, try_unpack};
 use crate::Plan;
 use crate::plan::images::split_uses;
+
+/// The manifest and the repro file.
+const OWN_MEMBERS: usize = 2;
 
 /// What an archive holds.
 #[derive(Debug)]
@@ -36,6 +43,19 @@ pub struct Packed {
     pub names: usize,
     /// The variables on which a test depends, and whose values a replay takes from its own caller.
     pub needed_variables: Vec<String>,
+    /// The files of which it has a part or all only as a row of `x`.
+    pub masked: Vec<PathBuf>,
+    /// Those with a credential that the run needs, and which git tracks or the user has allowed.
+    pub with_credentials: Vec<PathBuf>,
+}
+
+/// What the user lets an archive have, even if it is secret.
+#[derive(Debug, Default)]
+pub struct Allowed {
+    /// As in [`Packed::files`].
+    pub files: Vec<PathBuf>,
+    /// The names of variables.
+    pub variables: Vec<String>,
 }
 
 /// Writes the archive `to`, once it has seen it replay. `violation` is how the plan has to fail.
@@ -46,6 +66,7 @@ pub fn try_pack(
     plan: &Plan,
     violation: Option<&str>,
     program: &Program,
+    allowed: &Allowed,
     to: &Path,
 ) -> Result<Packed, Error> {
     let cannot = |error: io::Error| {
@@ -69,36 +90,77 @@ pub fn try_pack(
         ));
     }
     let images = plan.images()?;
-    let Contents { manifest, members, libraries, listed } =
-        contents(&plan, &images).map_err(cannot)?;
+    let contents = contents(&plan, &images, &plan.to_text(&expected)).map_err(cannot)?;
+    let secrets = known_secrets(&images, allowed);
+    let is_allowed = |member: &Member| allowed.files.contains(&member.shown);
+    let candidates = Candidates::among(&contents.members, secrets, is_allowed).map_err(cannot)?;
     // The file gets its name only when it is known to be good, and only its owner can read it.
     let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let file = tempfile::NamedTempFile::new_in(folder).map_err(cannot)?;
-    write(file.as_file(), &manifest, &plan.to_text(&expected), &members, &libraries)
-        .map_err(cannot)?;
+    let replaying = |masks: &[Mask], compression| {
+        let file = NamedTempFile::new_in(folder).map_err(cannot)?;
+        write(file.as_file(), &contents, masks, compression).map_err(cannot)?;
+        require_trace(file.path(), &outcome).map(|()| file)
+    };
+    let shown = |positions: BTreeSet<usize>| {
+        Vec::from_iter(positions.into_iter().map(|at| contents.members[at].shown.clone()))
+    };
+    let Masking { masks, with_credentials } =
+        match candidates.try_all(|masks| replaying(masks, Compression::none()).is_ok()) {
+            Ok(masking) => masking,
+            Err(needed) => {
+                // The masks are to blame only if it replays without them.
+                replaying(&[], Compression::none())?;
+                return Err(needs_credentials(&shown(needed)));
+            }
+        };
+    replaying(&masks, Compression::new(3))?.persist(to).map_err(|failed| cannot(failed.error))?;
+    let files = contents.members[OWN_MEMBERS..].iter().map(|it| (it.shown.clone(), it.len));
+    let files = Vec::from_iter(files);
+    Ok(Packed {
+        names: contents.names - files.len(),
+        files,
+        needed_variables: plan.inherited_variables(),
+        masked: shown(masks.iter().map(|it| it.member).collect()),
+        with_credentials: shown(with_credentials),
+        listed: contents.listed,
+        outcome,
+    })
+}
+
+/// Those among the variables of the caller and of the images.
+fn known_secrets(images: &[(&str, Arc<Image>)], allowed: &Allowed) -> BTreeSet<String> {
+    let of_caller = std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let of_images = images.iter().flat_map(|(_, image)| image.config.environment.clone());
+    let variables =
+        of_caller.chain(of_images).filter(|(name, _)| !allowed.variables.contains(name));
+    let lines = String::from_iter(variables.map(|(name, value)| format!("{name}={value}\n")));
+    BTreeSet::from_iter(secrets_of(Path::new("variables"), lines.as_bytes()))
+}
+
+fn require_trace(archive: &Path, outcome: &Outcome) -> Result<(), Error> {
     let trial = tempfile::tempdir().map_err(|it| {
         Error::with_remedy(format!("cannot try the archive: {it}"), "check TMPDIR")
     })?;
-    let again = Arc::new(try_unpack(file.path(), trial.path())?.plan).run(RunFor::Verdict)?;
-    if again.trace_hash != outcome.trace_hash {
-        return Err(Error::with_remedy(
-            format!(
-                "the archive gives the trace {}, and not {}",
-                again.trace_hash, outcome.trace_hash
-            ),
-            "check that 'quorate replay' repeats the run, and that none of its files changes meanwhile",
-        ));
+    let again = Arc::new(try_unpack(archive, trial.path())?.plan).run(RunFor::Verdict)?;
+    if again.trace_hash == outcome.trace_hash {
+        return Ok(());
     }
-    file.persist(to).map_err(|failed| cannot(failed.error))?;
-    let files = Vec::from_iter(members.into_iter().map(|it| (it.shown, it.len)));
-    let names_in_images: usize = images.iter().map(|(_, image)| image.entries.len()).sum();
-    Ok(Packed {
-        outcome,
-        names: manifest.files.len() + names_in_images - files.len(),
-        files,
-        listed,
-        needed_variables: plan.inherited_variables(),
-    })
+    Err(Error::with_remedy(
+        format!("the archive gives the trace {}, and not {}", again.trace_hash, outcome.trace_hash),
+        "check that 'quorate replay' repeats the run, and that none of its files changes meanwhile",
+    ))
+}
+
+fn needs_credentials(files: &[PathBuf]) -> Error {
+    let files = Vec::from_iter(files.iter().map(shell_path));
+    Error::with_remedy(
+        format!("the run needs a credential in {}, so no archive is written", files.join(", ")),
+        format!(
+            "find the failure again with a throwaway one; to send it, add --include {}",
+            files.join(" --include ")
+        ),
+    )
 }
 
 /// Like [`try_pack`], with the error as a text.
@@ -112,13 +174,17 @@ pub fn pack(
     program: &Program,
     to: &Path,
 ) -> Result<Packed, String> {
-    try_pack(plan, violation, program, to).map_err(|error| error.to_string())
+    try_pack(plan, violation, program, &Allowed::default(), to).map_err(|error| error.to_string())
 }
 
-/// What goes into an archive beside the repro file.
+/// What goes into an archive.
 struct Contents {
-    manifest: Manifest,
+    /// The manifest and the repro file come first.
     members: Vec<Member>,
+    /// The files of those two.
+    _texts: Vec<NamedTempFile>,
+    /// The number of all files, folders and links.
+    names: usize,
     /// The contents of the manifest's libraries.
     libraries: Vec<&'static [u8]>,
     /// The host's folders that the run has listed.
@@ -126,7 +192,7 @@ struct Contents {
 }
 
 /// For a plan that has just run.
-fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> {
+fn contents(plan: &Plan, images: &[(&str, Arc<Image>)], repro: &str) -> io::Result<Contents> {
     let (of_images, of_host) = split_uses(plan.project.host.take_uses(), images);
     let (library_paths, libraries) = of_host
         .iter()
@@ -139,12 +205,14 @@ fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> 
     let mut view = plan.host_view()?;
     // Those that the run has not met may be parts of the values of variables.
     view.host_entries.retain(|path| entries.contains_key(path));
+    let audiences = Audiences::around(&plan.project.directory);
     let with_contents = entries.iter().filter(|(_, entry)| entry.has_contents);
     let mut members = Vec::from_iter(with_contents.map(|(path, entry)| Member {
         name: Path::new(CONTENTS).join(path.strip_prefix("/").unwrap_or(path)),
         real: path.clone(),
         shown: path.clone(),
         len: entry.attributes.len,
+        audience: audiences.of(path),
     }));
     let mut packed_images = Vec::new();
     for (position, (name, image)) in images.iter().enumerate() {
@@ -162,7 +230,27 @@ fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> 
         images: packed_images,
         libraries: library_paths,
     };
-    Ok(Contents { manifest, members, libraries, listed })
+    let names_in_images: usize = images.iter().map(|(_, image)| image.entries.len()).sum();
+    let own =
+        [own_member(MANIFEST, &serde_json::to_string(&manifest)?)?, own_member(REPRO, repro)?];
+    let (own, texts): (Vec<_>, _) = own.into_iter().unzip();
+    members.splice(..0, own);
+    let names = manifest.files.len() + names_in_images;
+    Ok(Contents { members, _texts: texts, names, libraries, listed })
+}
+
+/// It has what the user has written for quorate, in which only known secrets are looked for.
+fn own_member(name: &str, text: &str) -> io::Result<(Member, NamedTempFile)> {
+    let mut file = NamedTempFile::new()?;
+    file.write_all(text.as_bytes())?;
+    let member = Member {
+        name: name.into(),
+        real: file.path().to_owned(),
+        shown: name.into(),
+        len: text.len() as u64,
+        audience: Audience::Public,
+    };
+    Ok((member, file))
 }
 
 /// All that lies on the way to the paths that were used, and the folders that were listed.
@@ -223,25 +311,23 @@ fn add<'a>(path: &Path, entries: &'a mut BTreeMap<PathBuf, Entry>) -> Option<&'a
 
 fn write(
     file: &File,
-    manifest: &Manifest,
-    repro: &str,
-    members: &[Member],
-    libraries: &[&[u8]],
+    contents: &Contents,
+    masks: &[Mask],
+    compression: Compression,
 ) -> io::Result<()> {
-    let mut tar = tar::Builder::new(GzEncoder::new(BufWriter::new(file), Compression::new(3)));
+    let mut tar = tar::Builder::new(GzEncoder::new(BufWriter::new(file), compression));
     let mut append = |name: &Path, len: u64, contents: &mut dyn Read| {
         let mut header = tar::Header::new_gnu();
         header.set_size(len);
         header.set_mode(0o644);
         tar.append_data(&mut header, name, contents.take(len))
     };
-    for (name, text) in [(MANIFEST, &*serde_json::to_string(manifest)?), (REPRO, repro)] {
-        append(name.as_ref(), text.len() as u64, &mut text.as_bytes())?;
+    for (position, member) in contents.members.iter().enumerate() {
+        let mut bytes = std::fs::read(&member.real)?;
+        masks.iter().filter(|it| it.member == position).for_each(|mask| mask.apply(&mut bytes));
+        append(&member.name, member.len, &mut &bytes[..])?;
     }
-    for member in members {
-        append(&member.name, member.len, &mut File::open(&member.real)?)?;
-    }
-    for (position, mut library) in libraries.iter().copied().enumerate() {
+    for (position, mut library) in contents.libraries.iter().copied().enumerate() {
         append(format!("{LIBRARIES}/{position}").as_ref(), library.len() as u64, &mut library)?;
     }
     tar.into_inner()?.finish()?.flush()

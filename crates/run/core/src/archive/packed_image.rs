@@ -8,6 +8,8 @@ use quorate_image::{EntryKind, Image, Index};
 use quorate_linux::host_files::Use;
 use serde::{Deserialize, Serialize};
 
+use super::audience::{Audience, audience_in_image};
+
 /// Within the archive, and within the folder into which it is unpacked.
 const IMAGES: &str = "images";
 
@@ -25,6 +27,7 @@ pub(super) struct Member {
     /// What the user is told of it.
     pub(super) shown: PathBuf,
     pub(super) len: u64,
+    pub(super) audience: Audience,
 }
 
 impl PackedImage {
@@ -45,6 +48,7 @@ impl PackedImage {
                 real: image.real(path),
                 shown: format!("{name}:{}", path.display()).into(),
                 len,
+                audience: audience_in_image(path),
             }),
             _ => None,
         });

@@ -12,7 +12,7 @@ use quorate_engine::campaign::{Expected, Program, repro};
 use quorate_engine::{Seed, WorldTime};
 use quorate_image::testing::TestImage;
 use quorate_run::Plan;
-use quorate_run::archive::{try_pack, try_unpack};
+use quorate_run::archive::{Allowed, try_pack, try_unpack};
 
 use super::{compose_in, output_in};
 use crate::output;
@@ -58,7 +58,14 @@ fn plan_in(project: &Path) -> Plan {
 fn an_archive_has_what_was_read_of_images_and_bound_folders() {
     let [project, out, elsewhere] = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let archive = out.path().join("run.tar.gz");
-    let packed = try_pack(&plan_in(project.path()), None, &Program::default(), &archive).unwrap();
+    let packed = try_pack(
+        &plan_in(project.path()),
+        None,
+        &Program::default(),
+        &Allowed::default(),
+        &archive,
+    )
+    .unwrap();
     let has = |end: &str| packed.files.iter().any(|(it, _)| it.to_string_lossy().ends_with(end));
     assert!(has("./image:/file") && has("/bound/read"), "{:?}", packed.files);
     assert!(!has("/hard") && !has("/unread"), "{:?}", packed.files);

@@ -9,10 +9,21 @@ use crate::cluster_harness::{Group, SECOND, get, get_serializable, put, value};
 
 const KNOWING: NodeId = NodeId(1);
 
+/// Its logs are compacted after some fifty writes.
+fn led() -> Group {
+    let mut group = Group::with(3, |config| {
+        config.snapshot_every = 40;
+        config.snapshot_keep = 2;
+    });
+    group.campaign(0);
+    group.settle();
+    group
+}
+
 /// Only the first member has the last `writes`: the second is an old copy, and the third has missed
 /// them. All three have just started.
 fn with_old_copy(writes: usize) -> Group {
-    let mut group = Group::led(3);
+    let mut group = led();
     group.write([put("k", "old")]);
     let copy = group.disks[1].clone();
     for _ in 0..writes {
@@ -27,7 +38,7 @@ fn with_old_copy(writes: usize) -> Group {
 
 /// The same with two empty disks.
 fn with_empty_disks(writes: usize) -> Group {
-    let mut group = Group::led(3);
+    let mut group = led();
     group.write(vec![put("k", "acknowledged"); writes]);
     group.disks[1..].fill(MemDisk::new());
     (0..3).for_each(|member| drop(group.power_loss(member)));
@@ -119,8 +130,8 @@ fn a_peer_that_answers_but_never_wins_blocks_elections_only_for_a_while() {
 #[test]
 fn guarantee_38_a_peer_that_returns_to_another_history_halts_before_it_answers() {
     for forget in [with_old_copy, with_empty_disks] {
-        // The other history is shorter, or longer. That of the empty disks even has the same terms.
-        for later_writes in [0, 1, 20] {
+        // The other history is shorter, longer or compacted. That of the empty disks has the same terms.
+        for later_writes in [0, 1, 20, 100] {
             let mut group = forget(5);
             assert!(stand_apart(&mut group, 1));
             for _ in 0..later_writes {

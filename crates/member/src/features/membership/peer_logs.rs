@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 
 use quorate_raft::{Body, LogIndex, Message, NodeId, Term};
 
+use super::past_terms::PastTerms;
 use crate::action_queue::Actions;
 use crate::api::inputs_and_outputs::{HaltReason, Output};
 use crate::api::log_comparison::{EntryId, LogAnswer, LogMessage, LogQuestion, Sample};
@@ -43,6 +44,7 @@ pub(crate) struct PeerLogs {
     compared_with: Option<(NodeId, Term)>,
     /// The leader that was asked since the last upkeep, and its term.
     asked: Option<(NodeId, Term)>,
+    pub(crate) past: PastTerms,
 }
 
 #[derive(Debug)]
@@ -127,10 +129,10 @@ impl PeerLogs {
     ) {
         match message {
             LogMessage::Question(question) => {
-                let answer = LogMessage::Answer(answer(from, question, core));
+                let answer = LogMessage::Answer(answer(from, question, &self.past, core));
                 actions.output(Output::Send(answer.between(core.config.id, from)));
             }
-            LogMessage::Answer(answer) => match contradiction(answer, core) {
+            LogMessage::Answer(answer) => match contradiction(answer, &self.past, core) {
                 Some(index) => actions.halt(HaltReason::Diverged { peer: from, index }),
                 None => self.take_answer(from, answer, core),
             },
@@ -175,24 +177,29 @@ fn ask(peer: NodeId, core: &Core, actions: &mut Actions) {
     actions.output(Output::Send(LogMessage::Question(question).between(core.config.id, peer)));
 }
 
-fn answer(to: NodeId, question: LogQuestion, core: &Core) -> LogAnswer {
+fn answer(to: NodeId, question: LogQuestion, past: &PastTerms, core: &Core) -> LogAnswer {
     let raft = &core.consensus.raft;
     let (last_term, last_index) = question.last.get();
     let (agreement, _) = raft.log().last_not_above(last_index, last_term);
     let earlier = (1..=agreement.0).rev().take(MAX_SAMPLE_DISTANCE);
+    let compacted = past.samples().filter(|sample| {
+        let (term, index) = sample.entry.get();
+        term <= last_term && index <= last_index
+    });
+    let mut samples = earlier.filter_map(|index| sample_at(LogIndex(index), core)).chain(compacted);
     let follower = raft.view().progress.iter().find(|follower| follower.id == to);
     // A leader has all entries that were committed up to its term.
     let (term, index) = question.committed.get();
+    let own_term = raft.log().term(index).or_else(|| past.term(index));
     let is_missing = core.consensus.leads()
         && raft.term().0 >= question.term
-        && (index > raft.log().last_index()
-            || raft.log().term(index).is_some_and(|own| own != term));
+        && (index > raft.log().last_index() || own_term.is_some_and(|own| own != term));
     LogAnswer {
         term: raft.term().0,
         committed: EntryId::new(raft.committed()),
         stands_with: raft.may_stand().then(|| last_entry(core)),
         election_timeout_ns: core.config.election_timeout_ns,
-        sample: earlier.map(LogIndex).find_map(|index| sample_at(index, core)),
+        sample: samples.next(),
         acknowledged: follower.and_then(|follower| {
             Some(EntryId::new((raft.log().term(follower.matched)?, follower.matched)))
         }),
@@ -201,11 +208,12 @@ fn answer(to: NodeId, question: LogQuestion, core: &Core) -> LogAnswer {
 }
 
 /// The entry at which an answer shows that the peer has another history.
-fn contradiction(answer: LogAnswer, core: &Core) -> Option<LogIndex> {
+fn contradiction(answer: LogAnswer, past: &PastTerms, core: &Core) -> Option<LogIndex> {
     let excluded = Some(answer.committed).filter(|it| core.consensus.raft.excludes(it.get()));
     let replaced = answer.sample.filter(|sample| {
         let (_, index) = sample.entry.get();
-        sample_at(index, core).is_some_and(|own| own.entry == sample.entry && own != *sample)
+        let mut own = sample_at(index, core).into_iter().chain(past.samples());
+        own.any(|own| own.entry == sample.entry && own != *sample)
     });
     let entry = answer.lacks.or(excluded).or(replaced.map(|sample| sample.entry));
     entry.map(|entry| entry.get().1)

@@ -130,7 +130,8 @@ async fn identify(
         checked.map_err(io::Error::other)?;
     }
     let name = presented.common_name().filter(|_| port.access.logs_in_by_certificate);
-    Ok((Box::new(socket), name.map_or_else(CertificateUser::default, CertificateUser::named)))
+    let user = name.map_or_else(CertificateUser::default, CertificateUser::named);
+    Ok((port.certificates.until_revoked(socket.into()), user))
 }
 
 /// Detects the HTTP version from a connection's first bytes; `None` until the first frame has

@@ -60,7 +60,7 @@ async fn connect(url: &Url, certificates: Option<&Certificates>) -> io::Result<B
     let name = ServerName::try_from(host).map_err(io::Error::other)?;
     let handshake = TlsConnector::from(certificates.client()).connect(name, socket);
     match within(HANDSHAKE_TIMEOUT, "the TLS handshake", handshake).await {
-        Ok(socket) => Ok(Box::new(socket)),
+        Ok(socket) => Ok(certificates.until_revoked(socket.into())),
         Err(error) => Err(io::Error::other(tls::reason(&error))),
     }
 }

@@ -6,6 +6,7 @@
 
 mod chain_verification;
 mod peer_address;
+mod revocable_socket;
 mod revocation;
 mod verifier;
 pub(crate) mod x509;
@@ -17,6 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rcgen::{CertificateParams, KeyPair};
+use tokio_rustls::TlsStream;
 use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::{self, PemObject};
@@ -28,9 +30,11 @@ use tokio_rustls::rustls::{
 };
 use tracing::{info, warn};
 
+use super::Socket;
 use crate::settings::{TlsSettings, TlsVersion};
 use chain_verification::Authorities;
 use peer_address::PeerAddresses;
+use revocable_socket::RevocableSocket;
 use revocation::Revocations;
 use verifier::{Trust, Verifier};
 use x509::Certificate;
@@ -98,7 +102,6 @@ impl Certificates {
         let self_signed =
             tls.is_automatic().then(|| generate_self_signed(addresses)).transpose()?;
         let revocations = tls.rules.crl_file.as_deref().map(Revocations::open).transpose()?;
-        let revocations = revocations.map(Arc::new);
         let current = Mutex::new(configure(&tls, self_signed.as_ref(), revocations.as_ref())?);
         let peer_addresses = PeerAddresses::new(local_address);
         Ok(Arc::new(Certificates { tls, self_signed, revocations, current, peer_addresses }))
@@ -110,6 +113,17 @@ impl Certificates {
 
     pub(super) fn client(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.renewed().client)
+    }
+
+    /// Makes a connection last only until a certificate that its other side has shown is revoked.
+    pub(crate) fn until_revoked(&self, socket: TlsStream<Box<dyn Socket>>) -> Box<dyn Socket> {
+        match self.revocations.as_ref().zip(socket.get_ref().1.peer_certificates()) {
+            Some((revocations, chain)) => {
+                let chain = chain.to_vec();
+                Box::new(RevocableSocket::new(Box::new(socket), &chain, Arc::clone(revocations)))
+            }
+            None => Box::new(socket),
+        }
     }
 
     fn renewed(&self) -> MutexGuard<'_, LoadedConfigs> {

@@ -8,12 +8,13 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use quorate_server::{Tls, Url};
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair,
-    SigningKey as _,
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName,
+    DnType, IsCa, Issuer, KeyIdMethod, KeyPair, RevokedCertParams, SigningKey as _, date_time_ymd,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -48,6 +49,11 @@ pub(crate) fn local(name: &str) -> CertificateParams {
 /// The same, marked as an authority.
 pub(crate) fn authority(name: &str) -> CertificateParams {
     with(local(name), |it| it.is_ca = IsCa::Ca(BasicConstraints::Unconstrained))
+}
+
+/// The same fields, with this serial number.
+pub(crate) fn numbered(params: CertificateParams, serial: u64) -> CertificateParams {
+    with(params, |it| it.serial_number = Some(serial.into()))
 }
 
 pub(crate) fn with<T>(mut value: T, change: impl FnOnce(&mut T)) -> T {
@@ -151,6 +157,22 @@ impl Identity {
         versions: &[&'static SupportedProtocolVersion],
         provider: CryptoProvider,
     ) -> bool {
+        let ask = async {
+            let mut socket = self.connect(url, shown, versions, provider).await?;
+            socket.write_all(b"GET /version HTTP/1.1\r\nhost: test\r\n\r\n").await?;
+            io::Result::Ok(socket.read_u8().await? == b'H')
+        };
+        tokio::time::timeout(TEST_TIMEOUT, ask).await.expect("it decides").unwrap_or(false)
+    }
+
+    /// Connects to a server with a certificate of this authority.
+    pub(crate) async fn connect(
+        &self,
+        url: &Url,
+        shown: &Identity,
+        versions: &[&'static SupportedProtocolVersion],
+        provider: CryptoProvider,
+    ) -> io::Result<TlsStream<TcpStream>> {
         let mut trusted = RootCertStore::empty();
         trusted.add(self.chain[0].clone()).expect("it is a certificate");
         let config = ClientConfig::builder_with_provider(Arc::new(provider));
@@ -158,12 +180,26 @@ impl Identity {
         let config =
             config.with_root_certificates(trusted).with_client_cert_resolver(shown.resolver());
         let socket = TcpStream::connect(url.to_string().replace("https://", "")).await;
-        let (socket, host) = (socket.expect("it listens"), "127.0.0.1".try_into().expect("a host"));
-        let ask = async {
-            let mut socket = TlsConnector::from(Arc::new(config)).connect(host, socket).await?;
-            socket.write_all(b"GET /version HTTP/1.1\r\nhost: test\r\n\r\n").await?;
-            io::Result::Ok(socket.read_u8().await? == b'H')
+        let host = "127.0.0.1".try_into().expect("a host");
+        TlsConnector::from(Arc::new(config)).connect(host, socket.expect("it listens")).await
+    }
+
+    /// This authority's list of the certificates with these serial numbers, in DER.
+    pub(crate) fn revoking(&self, serials: &[u64]) -> Vec<u8> {
+        let revoked = serials.iter().map(|serial| RevokedCertParams {
+            serial_number: (*serial).into(),
+            revocation_time: date_time_ymd(2020, 1, 1),
+            reason_code: None,
+            invalidity_date: None,
+        });
+        let list = CertificateRevocationListParams {
+            this_update: date_time_ymd(2020, 1, 1),
+            next_update: date_time_ymd(2020, 2, 1),
+            crl_number: 1.into(),
+            issuing_distribution_point: None,
+            revoked_certs: revoked.collect(),
+            key_identifier_method: KeyIdMethod::Sha256,
         };
-        tokio::time::timeout(TEST_TIMEOUT, ask).await.expect("it decides").unwrap_or(false)
+        list.signed_by(&self.issuer()).expect("it is signed").der().to_vec()
     }
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use quorate_server::{Server, Settings, Tls, TlsVersion, Url};
 use rcgen::{
-    BasicConstraints, CertificateRevocationListParams, ExtendedKeyUsagePurpose, IsCa, KeyIdMethod,
-    KeyPair, KeyUsagePurpose, PKCS_ECDSA_P384_SHA384, RevokedCertParams, date_time_ymd,
+    BasicConstraints, ExtendedKeyUsagePurpose, IsCa, KeyPair, KeyUsagePurpose,
+    PKCS_ECDSA_P384_SHA384, date_time_ymd,
 };
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -18,13 +18,15 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 use tokio_rustls::rustls::{CipherSuite, RootCertStore, ServerConfig};
 
-use crate::certificate_helpers::{Identity, authority, local, named, pem, provider, with};
+use crate::certificate_helpers::{
+    Identity, authority, local, named, numbered, pem, provider, with,
+};
 use crate::cluster::encrypted_members;
 use crate::support::{Running, TEST_TIMEOUT, alone, put};
 use crate::tls_and_http::{encrypted, write};
 
 /// A member whose clients need a certificate of one of these authorities; the first signs its own.
-fn for_clients(folder: &Path, trusted: &[&Identity]) -> Settings {
+pub(crate) fn for_clients(folder: &Path, trusted: &[&Identity]) -> Settings {
     Settings::new(with(alone(folder), |options| {
         options.listen_client_urls = vec![encrypted()];
         options.client_tls = trusted[0].sign(local("member")).files(folder, trusted);
@@ -114,44 +116,24 @@ async fn a_members_own_certificate_may_be_of_version_1_and_a_key_that_it_cannot_
 
 #[expect(clippy::disallowed_methods, reason = "a test that writes files")]
 #[tokio::test]
-async fn a_revocation_counts_from_the_next_connection_and_a_damaged_list_admits_nobody() {
+async fn a_revoked_certificate_gets_no_connection_and_a_damaged_list_admits_nobody() {
     let folder = TempDir::new().expect("a folder");
     let root = Identity::self_signed(authority("root"));
-    let numbered = |params, serial: u64| {
-        with(params, |it: &mut rcgen::CertificateParams| it.serial_number = Some(serial.into()))
-    };
     let (one, two) =
         (root.sign(numbered(local("one"), 0x81)), root.sign(numbered(local("two"), 2)));
     let below_three = root.sign(numbered(authority("three"), 3)).sign(local("four"));
-    let revoking = |serials: &[u64]| {
-        let revoked = serials.iter().map(|serial| RevokedCertParams {
-            serial_number: (*serial).into(),
-            revocation_time: date_time_ymd(2020, 1, 1),
-            reason_code: None,
-            invalidity_date: None,
-        });
-        let list = CertificateRevocationListParams {
-            this_update: date_time_ymd(2020, 1, 1),
-            next_update: date_time_ymd(2020, 2, 1),
-            crl_number: 1.into(),
-            issuing_distribution_point: None,
-            revoked_certs: revoked.collect(),
-            key_identifier_method: KeyIdMethod::Sha256,
-        };
-        list.signed_by(&root.issuer()).expect("it is signed").der().to_vec()
-    };
     let file = write(folder.path(), "revoked", "no list");
     let mut settings = for_clients(folder.path(), &[&root]);
     settings.client_certificates.crl_file = Some(file.clone());
     assert!(refusal(&settings).await.contains("there is no revocation list in it"));
 
-    std::fs::write(&file, revoking(&[])).expect("there is space");
+    std::fs::write(&file, root.revoking(&[])).expect("there is space");
     let server = Running::start_with(&settings).await;
     for (list, expected) in [
-        (revoking(&[0x81]), [false, true, true]),
-        (pem("X509 CRL", &revoking(&[2, 3])).into_bytes(), [true, false, false]),
+        (root.revoking(&[0x81]), [false, true, true]),
+        (pem("X509 CRL", &root.revoking(&[2, 3])).into_bytes(), [true, false, false]),
         (b"damaged".to_vec(), [false, false, false]),
-        (revoking(&[]), [true, true, true]),
+        (root.revoking(&[]), [true, true, true]),
     ] {
         std::fs::write(&file, list).expect("there is space");
         for (shown, is_taken) in [&one, &two, &below_three].into_iter().zip(expected) {

@@ -29,6 +29,7 @@ mod membership;
 mod metrics;
 mod operator_tasks;
 mod permissions;
+mod revoked_connections;
 mod sick_members;
 mod stalled_uploads;
 mod support;

@@ -1,26 +1,28 @@
 //! Acquires a lock or a leadership: etcd's Lock and Campaign.
 
-use std::fmt;
-
 use bytes::Bytes;
 use quorate_mvcc::{
-    LeaseId, PutRequest, RangeRequest, RequestOp, Revision, SortOrder, SortTarget, TxnRequest,
-    TxnResponse, WatchRequest,
+    KeyValue, LeaseId, PutRequest, RangeRequest, RequestOp, Revision, SortOrder, SortTarget,
+    TxnRequest, TxnResponse, WatchRequest,
 };
 
 use super::{
-    LockKey, RecipeError, Step, definite_result, exists_since, keys_under, proclaim, proclaimed,
-    ranges,
+    Departure, LockKey, RecipeError, Step, definite_result, first_keys, keys_under, read,
+    unchanged_since,
 };
 use crate::api::error::Error;
 use crate::api::request::{Request, Response, ResponseBody};
 
-/// Acquires a name for a client: it asks and waits until the client holds the name, or never can.
-#[derive(Clone)]
+/// One call that acquires a name for a client: it asks and waits until the client holds the name, or
+/// never can.
+#[derive(Clone, Debug)]
 pub struct Acquisition {
     /// `place.revision` is 0 until the key exists.
     place: LockKey,
     value: Bytes,
+    /// The revision of this call's last write of the key, if no call can have succeeded with that key
+    /// before it.
+    undoable_write: Option<Revision>,
     state: State,
 }
 
@@ -28,22 +30,13 @@ pub struct Acquisition {
 enum State {
     /// Creates the key, unless it exists.
     Entering,
-    /// Updates the value of a key that an earlier acquisition has created.
-    Proclaiming,
+    /// Takes the key over from the call that wrote it at this revision, and reads the preceding key.
+    Claiming(Revision),
     /// Reads the preceding key in the queue.
     Looking,
     /// Waits for the deletion of the preceding key.
     Waiting(WatchRequest),
     Over(Result<(), RecipeError>),
-}
-
-/// Traces print it under its old name.
-impl fmt::Debug for Acquisition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Acquisition { place, value, state } = self;
-        let mut contest = f.debug_struct("Contest");
-        contest.field("place", place).field("value", value).field("state", state).finish()
-    }
 }
 
 impl Acquisition {
@@ -59,16 +52,15 @@ impl Acquisition {
         let key = format!("{:x}", LeaseId::to_wire(Some(lease)));
         let key = Bytes::from([&keys_under(&name).0[..], key.as_bytes()].concat());
         let place = LockKey { name, key, revision: Revision(0), lease };
-        Acquisition { place, value, state: State::Entering }
+        Acquisition { place, value, undoable_write: None, state: State::Entering }
     }
 
-    /// The next step. Giving up is a [`Departure`](super::Departure) from the
-    /// [`key`](Acquisition::key).
+    /// The next step.
     #[must_use]
     pub fn next(&self) -> Step<Result<LockKey, RecipeError>> {
         match &self.state {
-            State::Entering => Step::Ask(self.enter()),
-            State::Proclaiming => Step::Ask(proclaim(&self.place, self.value.clone())),
+            State::Entering => Step::Ask(self.write(Revision(0), None)),
+            State::Claiming(seen) => Step::Ask(self.write(*seen, Some(self.preceding()))),
             State::Looking => Step::Ask(self.look()),
             State::Waiting(watch) => Step::Wait(watch.clone()),
             State::Over(result) => Step::Done(result.map(|()| self.place.clone())),
@@ -79,6 +71,14 @@ impl Acquisition {
     #[must_use]
     pub fn key(&self) -> &Bytes {
         &self.place.key
+    }
+
+    /// What has to be undone if the call ends, for any reason, without telling its client that it
+    /// holds the name. The driver first passes on the answer to a pending request, which may be a
+    /// write. `None`: the call knows of no key that only it stands for.
+    #[must_use]
+    pub fn clean_up(&self) -> Option<Departure> {
+        self.undoable_write.map(|write| Departure::undo(&self.place, write))
     }
 
     /// Takes the answer to the last request.
@@ -98,11 +98,11 @@ impl Acquisition {
             }
         };
         self.state = match self.state {
-            State::Entering => self.entered(&answer),
-            State::Proclaiming => match proclaimed(&answer) {
-                Ok(()) => State::Looking,
-                Err(_) => State::Over(Err(RecipeError::SessionExpired)),
-            },
+            State::Entering if answer.succeeded => self.entered(&answer),
+            State::Claiming(_) if answer.succeeded => self.claimed(&answer),
+            State::Entering | State::Claiming(_) => {
+                self.found(first_keys(&answer).next().flatten())
+            }
             State::Looking => self.looked(&answer),
             State::Waiting(_) | State::Over(_) => panic!("no request is pending"),
         };
@@ -116,8 +116,8 @@ impl Acquisition {
         }
     }
 
-    /// Writes the key, unless it is there.
-    fn enter(&self) -> Request {
+    /// Writes the key if its mod revision is `seen`, and otherwise reads it.
+    fn write(&self, seen: Revision, then: Option<RequestOp>) -> Request {
         let put = PutRequest {
             key: self.place.key.clone(),
             value: self.value.clone(),
@@ -125,31 +125,53 @@ impl Acquisition {
             ..PutRequest::default()
         };
         Request::Txn(TxnRequest {
-            compare: vec![exists_since(&self.place.key, Revision(0))],
-            success: vec![RequestOp::Put(put)],
-            failure: vec![RequestOp::Range(self.own())],
+            compare: vec![unchanged_since(&self.place.key, seen)],
+            success: [RequestOp::Put(put)].into_iter().chain(then).collect(),
+            failure: vec![RequestOp::Range(read(&self.place.key))],
         })
     }
 
-    fn own(&self) -> RangeRequest {
-        RangeRequest { key: self.place.key.clone(), ..RangeRequest::default() }
+    fn entered(&mut self, answer: &TxnResponse) -> State {
+        self.place.revision = answer.revision;
+        self.undoable_write = Some(answer.revision);
+        State::Looking
     }
 
-    fn entered(&mut self, answer: &TxnResponse) -> State {
-        if answer.succeeded {
-            self.place.revision = answer.revision;
-            return State::Looking;
+    fn claimed(&mut self, answer: &TxnResponse) -> State {
+        let before = first_keys(answer).next().flatten();
+        // If the key is the first, an earlier call may have told the client that it holds the name.
+        self.undoable_write = before.map(|_| answer.revision);
+        before.map_or(State::Over(Ok(())), |before| wait_for(before, answer))
+    }
+
+    /// Goes on with a key that is not as this call has left it.
+    fn found(&mut self, own: Option<&KeyValue>) -> State {
+        let has_waited = self.undoable_write.is_some();
+        match own {
+            Some(own) if !has_waited => {
+                self.place.revision = own.create_revision;
+                State::Claiming(own.mod_revision)
+            }
+            // The clean-up of an earlier call has come first.
+            None if !has_waited => State::Entering,
+            Some(own) if own.create_revision == self.place.revision => {
+                // This value is newer than the call's own.
+                self.value = own.value.clone();
+                State::Claiming(own.mod_revision)
+            }
+            _ => State::Over(Err(RecipeError::SessionExpired)),
         }
-        let own = ranges(&answer.responses).flat_map(|range| &range.kvs).next();
-        let own = own.expect("the key is there, or it would have been written");
-        self.place.revision = own.create_revision;
-        if own.value == self.value { State::Looking } else { State::Proclaiming }
     }
 
     /// Reads the preceding key and the client's own key at one revision.
     fn look(&self) -> Request {
+        let success = vec![self.preceding(), RequestOp::Range(read(&self.place.key))];
+        Request::Txn(TxnRequest { success, ..TxnRequest::default() })
+    }
+
+    fn preceding(&self) -> RequestOp {
         let (key, range_end) = keys_under(&self.place.name);
-        let before = RangeRequest {
+        RequestOp::Range(RangeRequest {
             key,
             range_end,
             limit: 1,
@@ -157,25 +179,30 @@ impl Acquisition {
             sort_order: SortOrder::Descend,
             max_create_revision: Some(Revision(self.place.revision.0 - 1)),
             ..RangeRequest::default()
-        };
-        let success = vec![RequestOp::Range(before), RequestOp::Range(self.own())];
-        Request::Txn(TxnRequest { success, ..TxnRequest::default() })
+        })
     }
 
-    fn looked(&self, answer: &TxnResponse) -> State {
-        let mut found = ranges(&answer.responses).map(|range| range.kvs.first());
-        let (before, own) = (found.next().flatten(), found.next().flatten());
-        if own.is_none_or(|own| own.create_revision != self.place.revision) {
-            return State::Over(Err(RecipeError::SessionExpired));
-        }
-        match before {
-            None => State::Over(Ok(())),
-            Some(before) => State::Waiting(WatchRequest {
-                key: before.key.clone(),
-                start: Some(answer.revision.next()),
-                no_put: true,
-                ..WatchRequest::default()
-            }),
+    fn looked(&mut self, answer: &TxnResponse) -> State {
+        let mut found = first_keys(answer);
+        let before = found.next().flatten();
+        let own = found.next().flatten().filter(|own| own.create_revision == self.place.revision);
+        match (before, own) {
+            (_, None) => State::Over(Err(RecipeError::SessionExpired)),
+            (Some(before), _) => wait_for(before, answer),
+            (None, Some(own)) if Some(own.mod_revision) == self.undoable_write => {
+                State::Over(Ok(()))
+            }
+            // Another call has written the key, and its clean-up could still delete it.
+            (None, own) => self.found(own),
         }
     }
+}
+
+fn wait_for(before: &KeyValue, answer: &TxnResponse) -> State {
+    State::Waiting(WatchRequest {
+        key: before.key.clone(),
+        start: Some(answer.revision.next()),
+        no_put: true,
+        ..WatchRequest::default()
+    })
 }

@@ -9,6 +9,15 @@
 //! key holds the name. Every other client waits for the deletion of the key just before its own, so
 //! each release wakes one client. If a holder dies, its key expires with its lease.
 //!
+//! # Why a clean-up frees no lock
+//! All calls with one lease share one key, and a member may notice very late that its client has
+//! given a call up. So each call writes the key, and succeeds only while its own write is the last.
+//! An abandoned call deletes the key only if its own write is still the last, and if it made that
+//! write before any call can have succeeded: it created the key, or another key was ahead of it.
+//!
+//! Every write has the key's mod revision as its condition. So one that arrives late, from an
+//! abandoned call or an abandoned release, changes no key that a later call has written.
+//!
 //! # Why lost answers and events are safe
 //! - Every request is idempotent, so the client repeats one whose outcome is unknown.
 //! - The end of a wait never grants the name. The client always reads the keys again.
@@ -23,8 +32,8 @@ use std::fmt;
 
 use bytes::Bytes;
 use quorate_mvcc::{
-    Compare, CompareResult, CompareTarget, Error as StoreError, LeaseId, RangeResponse, ResponseOp,
-    Revision, WatchRequest,
+    Compare, CompareResult, CompareTarget, Error as StoreError, KeyValue, LeaseId, RangeRequest,
+    ResponseOp, Revision, TxnResponse, WatchRequest,
 };
 
 use crate::api::error::Error;
@@ -33,11 +42,6 @@ use crate::api::request::{Request, Response, ResponseBody};
 pub use lock_and_campaign::Acquisition;
 pub use proclaim_and_observe::{Observation, leader, led_by, proclaim, proclaimed};
 pub use unlock_and_resign::Departure;
-
-/// The old name of [`Acquisition`].
-#[doc(hidden)]
-#[deprecated(note = "it is called `Acquisition`")]
-pub type Contest = Acquisition;
 
 /// The next step of a recipe.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,10 +67,6 @@ pub struct LockKey {
     /// The lease that the key is attached to.
     pub lease: LeaseId,
 }
-
-/// The former name of [`LockKey`].
-#[deprecated(note = "use `LockKey`")]
-pub type Place = LockKey;
 
 /// Why a recipe failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -100,6 +100,16 @@ fn exists_since(key: &Bytes, revision: Revision) -> Compare {
     }
 }
 
+/// The condition that `key` was last written at `revision`; with 0, that it does not exist.
+fn unchanged_since(key: &Bytes, revision: Revision) -> Compare {
+    Compare { target: CompareTarget::ModRevision(revision.0), ..exists_since(key, revision) }
+}
+
+/// The request that reads one key.
+fn read(key: &Bytes) -> RangeRequest {
+    RangeRequest { key: key.clone(), ..RangeRequest::default() }
+}
+
 /// The range of all keys under a name.
 fn keys_under(name: &Bytes) -> (Bytes, Bytes) {
     let under = |next: u8| Bytes::from([&name[..], &[next]].concat());
@@ -124,10 +134,10 @@ fn definite_result(result: Result<Response, Error>) -> Option<Result<ResponseBod
     }
 }
 
-/// The answers to the ranges of a transaction.
-fn ranges(responses: &[ResponseOp]) -> impl Iterator<Item = &RangeResponse> {
-    responses.iter().filter_map(|response| match response {
-        ResponseOp::Range(range) => Some(range),
+/// The first key that each range of a transaction has found.
+fn first_keys(answer: &TxnResponse) -> impl Iterator<Item = Option<&KeyValue>> {
+    answer.responses.iter().filter_map(|response| match response {
+        ResponseOp::Range(range) => Some(range.kvs.first()),
         _ => None,
     })
 }

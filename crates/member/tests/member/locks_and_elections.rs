@@ -1,4 +1,4 @@
-//! Locks and elections against a member's real store.
+//! Locks and elections against a member's real store: guarantees 35 and 36 of `docs/guarantees.md`.
 
 use bytes::Bytes;
 use quorate_mvcc::{KeyValue, Revision, WatchRequest};
@@ -79,7 +79,7 @@ fn leads(group: &mut Group) -> Result<KeyValue, RecipeError> {
 }
 
 #[test]
-fn one_client_holds_the_lock_and_each_other_waits_for_the_one_before_it() {
+fn guarantee_35_one_client_holds_the_lock_and_each_other_waits_for_the_one_before_it() {
     let mut group = with_leases(3);
     let [mut first, mut second, mut third] = [1, 2, 3].map(|it| Acquisition::lock(name(), id(it)));
     let place = held(&mut group, &mut first);
@@ -150,7 +150,7 @@ fn a_request_of_unknown_outcome_is_repeated_and_happens_once() {
 }
 
 #[test]
-fn only_the_leader_proclaims() {
+fn guarantee_36_only_the_leader_proclaims() {
     let mut group = with_leases(1);
     assert_eq!(leads(&mut group), Err(RecipeError::NoLeader));
     let place = held(&mut group, &mut Acquisition::campaign(name(), id(1), "one".into()));
@@ -198,4 +198,132 @@ fn an_observer_receives_each_leaders_latest_value_once() {
     // The next leader's value is older than the previous leader's.
     leave(&mut group, Departure::resign(&first));
     assert_eq!(hear(&mut group).0, Some("two".into()));
+}
+
+fn lock(lease: i64) -> Acquisition {
+    Acquisition::lock(name(), id(lease))
+}
+
+/// Does what a member does once it notices that the client of a call has left.
+fn abandon(group: &mut Group, call: &Acquisition) {
+    if let Some(clean_up) = call.clean_up() {
+        leave(group, clean_up);
+    }
+}
+
+fn pending<T: std::fmt::Debug>(step: Step<T>) -> Request {
+    match step {
+        Step::Ask(request) => request,
+        step => panic!("it asks for nothing: {step:?}"),
+    }
+}
+
+#[test]
+fn guarantee_35_an_abandoned_call_spares_the_lock_that_its_client_has_got_since() {
+    for repeats_while_waiting in [false, true] {
+        let mut group = with_leases(3);
+        let first = held(&mut group, &mut lock(1));
+        let [mut abandoned, mut repeated] = [lock(2), lock(2)];
+        waits_for(&mut group, &mut abandoned);
+        if repeats_while_waiting {
+            waits_for(&mut group, &mut repeated);
+            abandon(&mut group, &abandoned);
+        }
+        leave(&mut group, Departure::unlock(first.key));
+        repeated.woken();
+        let place = held(&mut group, &mut repeated);
+        abandon(&mut group, &abandoned);
+        assert_eq!(waits_for(&mut group, &mut lock(3)), place.key);
+    }
+}
+
+#[test]
+fn guarantee_35_a_holder_keeps_its_lock_wherever_it_abandons_a_second_call() {
+    for steps in 0..=2 {
+        let mut group = with_leases(2);
+        let place = held(&mut group, &mut lock(1));
+        let mut again = lock(1);
+        for _ in 0..steps {
+            again.answered(ask(&mut group, pending(again.next())));
+        }
+        abandon(&mut group, &again);
+        assert_eq!(waits_for(&mut group, &mut lock(2)), place.key, "after {steps} steps");
+    }
+}
+
+#[test]
+fn guarantee_35_of_two_calls_that_wait_with_one_lease_either_may_be_abandoned_after_the_other_succeeds()
+ {
+    for winner in [0, 1] {
+        let mut group = with_leases(3);
+        let first = held(&mut group, &mut lock(1));
+        let mut calls = [lock(2), lock(2)];
+        for call in &mut calls {
+            waits_for(&mut group, call);
+        }
+        leave(&mut group, Departure::unlock(first.key));
+        calls[winner].woken();
+        let place = held(&mut group, &mut calls[winner]);
+        abandon(&mut group, &calls[1 - winner]);
+        assert_eq!(waits_for(&mut group, &mut lock(3)), place.key);
+    }
+}
+
+#[test]
+fn guarantee_35_a_late_unlock_spares_the_lock_that_its_client_has_taken_again() {
+    let mut group = with_leases(2);
+    let mut unlock = Departure::unlock(held(&mut group, &mut lock(1)).key);
+    unlock.answered(ask(&mut group, pending(unlock.next())));
+    let place = held(&mut group, &mut lock(1));
+    ask(&mut group, pending(unlock.next())).expect("it is applied");
+    assert_eq!(waits_for(&mut group, &mut lock(2)), place.key);
+}
+
+#[test]
+fn a_client_that_abandons_all_its_calls_leaves_the_queue() {
+    let mut group = with_leases(3);
+    let first = held(&mut group, &mut lock(1));
+    let mut calls = [lock(2), lock(2)];
+    for call in &mut calls {
+        waits_for(&mut group, call);
+    }
+    leave(&mut group, Departure::unlock(first.key));
+    calls.iter().for_each(|call| abandon(&mut group, call));
+    held(&mut group, &mut lock(3));
+}
+
+#[test]
+fn a_call_enters_anew_if_an_earlier_ones_clean_up_overtakes_it() {
+    let mut group = with_leases(2);
+    let first = held(&mut group, &mut lock(1));
+    let [mut abandoned, mut repeated] = [lock(2), lock(2)];
+    waits_for(&mut group, &mut abandoned);
+    repeated.answered(ask(&mut group, pending(repeated.next())));
+    abandon(&mut group, &abandoned);
+    assert_eq!(waits_for(&mut group, &mut repeated), first.key);
+}
+
+#[test]
+fn guarantee_36_an_abandoned_campaign_neither_deposes_a_leader_nor_changes_its_value() {
+    let campaign =
+        |lease, value: &'static str| Acquisition::campaign(name(), id(lease), value.into());
+    for steps in 0..=2 {
+        let mut group = with_leases(2);
+        let first = held(&mut group, &mut campaign(1, "first"));
+        let mut abandoned = campaign(2, "old");
+        if steps == 2 {
+            waits_for(&mut group, &mut abandoned);
+        } else if steps == 1 {
+            waits_for(&mut group, &mut campaign(2, "older"));
+            abandoned.answered(ask(&mut group, pending(abandoned.next())));
+        }
+        leave(&mut group, Departure::resign(&first));
+        let place = held(&mut group, &mut campaign(2, "new"));
+        if let Step::Ask(late) = abandoned.next() {
+            abandoned.answered(ask(&mut group, late));
+        }
+        abandon(&mut group, &abandoned);
+        let leader = leads(&mut group).expect("it still leads");
+        assert_eq!((leader.create_revision, leader.value), (place.revision, "new".into()));
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_proto::etcdserverpb::LeaseGrantRequest;
 use quorate_proto::v3electionpb::{CampaignRequest, LeaderRequest, ProclaimRequest, ResignRequest};
 use quorate_proto::v3lockpb::{LockRequest, UnlockRequest};
 use quorate_server::client::{self, ElectionClient, LockClient};
@@ -79,5 +80,49 @@ async fn observers_receive_what_an_elected_leader_proclaims() {
     assert_eq!(refusal(elections.proclaim(proclaim).await), not_leader);
     assert_eq!(refusal(elections.leader(name()).await), nobody);
     drop(heard);
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn guarantee_35_a_repeated_call_keeps_the_place_of_one_that_its_client_abandons() {
+    let folder = TempDir::new().expect("a folder");
+    let mut server = Running::start(&alone(folder.path())).await;
+    server.is_ready().await;
+    for id in 1..=3 {
+        let grant = LeaseGrantRequest { ttl: 600, id };
+        server.client().lease.lease_grant(grant).await.expect("it is granted");
+    }
+    let channel = client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("a URL");
+    let mut locks = LockClient::new(channel);
+    let lock = |lease| {
+        let mut locks = locks.clone();
+        tokio::spawn(async move { locks.lock(LockRequest { name: "name".into(), lease }).await })
+    };
+    let has_version = async |key: &str, version: Option<i64>| {
+        let mut client = server.client();
+        let reached = async {
+            while client.range(get(key)).await.expect("read").kvs.first().map(|kv| kv.version)
+                != version
+            {
+                tokio::task::yield_now().await;
+            }
+        };
+        timeout(TEST_TIMEOUT, reached).await.expect("the key gets there");
+    };
+    let first = lock(1).await.expect("it does not panic").expect("it is free").into_inner();
+    let abandoned = lock(2);
+    has_version("name/2", Some(1)).await;
+    let repeated = lock(2);
+    has_version("name/2", Some(2)).await;
+    abandoned.abort();
+    // This later clean-up has an effect that can be awaited.
+    let rival = lock(3);
+    has_version("name/3", Some(1)).await;
+    rival.abort();
+    has_version("name/3", None).await;
+
+    locks.unlock(UnlockRequest { key: first.key }).await.expect("it was held");
+    let held = timeout(TEST_TIMEOUT, repeated).await.expect("in time").expect("it does not panic");
+    assert_eq!(held.expect("it has kept its place").into_inner().key, "name/2");
     server.stop().await;
 }

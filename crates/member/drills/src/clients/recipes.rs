@@ -2,16 +2,22 @@
 //!
 //! Each client mixes both services. It waits only while it has to, and the watch that it asks for
 //! wakes it when there is news, and not before.
+//!
+//! A client may give a call up at any step, and repeat it with the same lease. The old call runs on
+//! for a while, as at a member that is cut off, and then cleans up. A request of unknown outcome may
+//! take effect at any later time. **None of that costs a holder its key or its value.**
 
 use bytes::Bytes;
 use quorate_auth::Error as AuthError;
-use quorate_drill_kit::verdict::require;
+use quorate_drill_kit::verdict::{Breach, require};
 use quorate_drill_kit::{Checked, Drill};
 use quorate_member::recipes::{
     Acquisition, Departure, LockKey, Observation, RecipeError, Step, proclaim,
 };
 use quorate_member::{Error, Request, Response};
-use quorate_mvcc::{Error as StoreError, EventKind, KeyValue, LeaseId, WatchRequest};
+use quorate_mvcc::{
+    CompareTarget, Error as StoreError, EventKind, KeyValue, LeaseId, WatchRequest,
+};
 use quorate_oracle::etcd_model::{Model, Route, contains};
 use quorate_raft::Term;
 
@@ -40,26 +46,41 @@ enum Client {
     Leaving(Departure),
 }
 
+/// What an earlier call still does.
+enum Leftover {
+    /// Its member has not noticed that the client has left.
+    Call(Acquisition),
+    CleanUp(Departure),
+    Request(Request),
+}
+
 struct Election<'a> {
     drill: &'a mut Drill,
     model: Model,
     observation: Observation,
     observed: Option<KeyValue>,
+    leftovers: Vec<Leftover>,
 }
 
 pub(super) fn run(drill: &mut Drill) -> Checked {
-    let mut election =
-        Election { drill, model: Model::new(), observation: Observation::of(LOCK), observed: None };
+    let mut election = Election {
+        drill,
+        model: Model::new(),
+        observation: Observation::of(LOCK),
+        observed: None,
+        leftovers: Vec::new(),
+    };
     let mut clients: [Client; CLIENTS] = Default::default();
     let shift = election.drill.pick(&[0, 4, 32, 62]);
     while election.drill.next_step(STEPS) {
         let index = election.drill.below(CLIENTS as u64) as usize;
         let lease = LeaseId::from_wire(((index as i64) << shift) + 10).expect("it is not 0");
         let neighbour = election.drill.pick(&["lock", "lock.", "lock0"]);
-        match election.drill.within(0..=23) {
+        match election.drill.within(0..=29) {
             0 => drop(election.apply(&revoke(lease))),
             1 => drop(election.apply(&put(neighbour, ""))),
             2..=7 => election.observe()?,
+            8..=12 => election.continue_leftover(&clients)?,
             _ => election.advance(&mut clients[index], lease)?,
         }
     }
@@ -70,8 +91,23 @@ impl Election<'_> {
     fn advance(&mut self, client: &mut Client, lease: LeaseId) -> Checked {
         let value = Bytes::from(self.drill.pick(&["", "a", "b"]));
         match client {
+            Client::Acquiring(acquisition, _) if self.drill.one_in(8) => {
+                self.drill.note(|| "a client gives its call up".to_owned());
+                self.leftovers.push(Leftover::Call(acquisition.clone()));
+                *client = Client::Idle;
+            }
+            Client::Leaving(departure) if self.drill.one_in(8) => {
+                if let Step::Ask(request) = departure.next() {
+                    self.leftovers.push(Leftover::Request(request));
+                }
+                *client = Client::Idle;
+            }
             Client::Acquiring(acquisition, value) => match acquisition.next() {
-                Step::Done(result) => *client = result.map_or(Client::Idle, Client::Holding),
+                Step::Done(Ok(place)) => *client = Client::Holding(place),
+                Step::Done(Err(_)) => {
+                    self.leftovers.extend(acquisition.clean_up().map(Leftover::CleanUp));
+                    *client = Client::Idle;
+                }
                 _ => self.acquire(acquisition, value, lease)?,
             },
             Client::Leaving(departure) => match departure.next() {
@@ -103,35 +139,112 @@ impl Election<'_> {
         Ok(())
     }
 
+    /// Lets an earlier call take a step, which must not touch what a holder has.
+    fn continue_leftover(&mut self, clients: &[Client]) -> Checked {
+        if self.leftovers.is_empty() {
+            return Ok(());
+        }
+        let held = Vec::from_iter(clients.iter().filter_map(|client| self.key_held_by(client)));
+        let position = self.drill.below(self.leftovers.len() as u64) as usize;
+        let leftover = self.leftovers.swap_remove(position);
+        let is_late_request = matches!(leftover, Leftover::Request(_));
+        let is_running = matches!(leftover, Leftover::Call(_));
+        let rest = self.take_step(leftover)?;
+        self.leftovers.extend(rest);
+        for before in held {
+            let after = before.lease.and_then(|lease| self.key_of(lease));
+            let cause = if is_late_request { "a late request" } else { "an abandoned call" };
+            require(after.is_some(), "lock-freed", || format!("{cause} deletes a holder's key"))?;
+            // A call that still runs may be the newer one, for all that its member knows.
+            let is_same = is_running || after.is_some_and(|after| after.value == before.value);
+            require(is_same, "value-replaced", || format!("{cause} changes a leader's value"))?;
+        }
+        Ok(())
+    }
+
+    /// The key of a client whose call has succeeded, unless its lease has ended since.
+    fn key_held_by(&self, client: &Client) -> Option<KeyValue> {
+        let place = match client {
+            Client::Holding(place) => place.clone(),
+            Client::Acquiring(acquisition, _) => match acquisition.next() {
+                Step::Done(Ok(place)) => place,
+                _ => return None,
+            },
+            Client::Idle | Client::Leaving(_) => return None,
+        };
+        self.key_of(place.lease).filter(|own| own.create_revision == place.revision).cloned()
+    }
+
+    /// Returns what is left to do afterwards.
+    fn take_step(&mut self, leftover: Leftover) -> Result<Option<Leftover>, Breach> {
+        Ok(match leftover {
+            Leftover::Request(request) => {
+                self.apply(&request).ok();
+                None
+            }
+            Leftover::Call(mut call) => {
+                match call.next() {
+                    Step::Ask(request) => call.answered(self.apply(&request)),
+                    Step::Wait(_) => call.woken(),
+                    Step::Done(_) => {}
+                }
+                let is_waiting = matches!(call.next(), Step::Wait(_));
+                require(!is_waiting || call.clean_up().is_some(), "place-left-behind", || {
+                    "a call that waits would leave its key in the queue".to_owned()
+                })?;
+                match self.drill.one_in(2) {
+                    true => call.clean_up().map(Leftover::CleanUp),
+                    false => Some(Leftover::Call(call)),
+                }
+            }
+            Leftover::CleanUp(mut departure) => {
+                let Step::Ask(request) = departure.next() else { return Ok(None) };
+                departure.answered(self.send(&request));
+                Some(Leftover::CleanUp(departure))
+            }
+        })
+    }
+
+    /// Whether the key still exists from which a departure leaves.
+    fn finds_its_key(&self, departure: &Departure) -> bool {
+        let Step::Ask(Request::Txn(delete)) = departure.next() else { return false };
+        self.queue().iter().any(|kv| {
+            let created = CompareTarget::CreateRevision(kv.create_revision.0);
+            delete.compare.iter().any(|it| it.key == kv.key && it.target == created)
+        })
+    }
+
     fn acquire(&mut self, acquisition: &mut Acquisition, value: &Bytes, lease: LeaseId) -> Checked {
         let before = acquisition.next();
         if let Step::Wait(watch) = &before {
             self.wait(acquisition, watch, lease)?;
         }
         let Step::Ask(request) = &before else { return Ok(()) };
-        let earlier = self.key_of(lease).filter(|own| own.value == value).cloned();
+        let earlier = self.key_of(lease).cloned();
+        let has_waited = acquisition.clean_up().is_some();
+        let is_place_kept = acquisition.clean_up().is_some_and(|it| self.finds_its_key(&it));
         let result = self.send(request);
         acquisition.answered(result.clone());
         let queue = self.queue();
         let position = queue.iter().position(|kv| kv.lease == Some(lease));
         let is_right = match (result, acquisition.next()) {
             (Err(error), next) => next == failure(error).map_or(before, |it| Step::Done(Err(it))),
+            // A call that has waited keeps the value of a later one.
             (_, Step::Done(Ok(place))) => {
                 position == Some(0)
-                    && (&place.key, place.revision, value)
-                        == (&queue[0].key, queue[0].create_revision, &queue[0].value)
+                    && place.key == queue[0].key
+                    && place.revision == queue[0].create_revision
+                    && (queue[0].value == value
+                        || has_waited && earlier.is_some_and(|own| own.value == queue[0].value))
             }
             (_, Step::Done(Err(error))) => {
-                error == RecipeError::SessionExpired && position.is_none()
+                error == RecipeError::SessionExpired && has_waited && !is_place_kept
             }
             (_, Step::Wait(watch)) => {
                 position.is_some_and(|at| at > 0 && queue[at - 1].key == watch.key)
                     && self.first_event(&watch).is_none()
             }
-            // A key that has the right value is not written again, which would wake observers.
-            (_, next) => {
-                next != before && position.is_some() && (earlier.is_none() || !writes(&next))
-            }
+            (_, next) => next != before,
         };
         require(is_right, "acquisition", || {
             format!(
@@ -165,11 +278,12 @@ impl Election<'_> {
 
     fn leave(&mut self, departure: &mut Departure, request: &Request, lease: LeaseId) -> Checked {
         let before = departure.next();
+        let is_replaced = writes(&before) && !self.finds_its_key(departure);
         let result = self.send(request);
         departure.answered(result.clone());
         let is_right = match (result, departure.next()) {
             (Err(error), next) => next == failure(error).map_or(before, |it| Step::Done(Err(it))),
-            (_, next) if self.key_of(lease).is_none() => next == Step::Done(Ok(())),
+            (_, next) if is_replaced || self.key_of(lease).is_none() => next == Step::Done(Ok(())),
             (_, next) => next != before && writes(&next),
         };
         require(is_right, "departure", || {
@@ -221,6 +335,10 @@ impl Election<'_> {
             0 => Error::Corrupt,
             1 | 2 => self.drill.pick(&TRANSIENT),
             3 => self.apply(request).err().unwrap_or(Error::TimedOut),
+            4 => {
+                self.leftovers.push(Leftover::Request(request.clone()));
+                Error::TimedOut
+            }
             _ => return self.apply(request),
         };
         self.drill.note(|| format!("a client gets '{error}'"));

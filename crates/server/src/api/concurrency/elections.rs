@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{WaiterGuard, from_recipe, from_refusal, next_events};
+use super::{from_recipe, from_refusal, next_events};
 use crate::api::{Api, Caller, kv_responses, wrong_kind};
 use crate::member_channel::Refusal;
 use crate::net::stubs::v3electionpb::election_server::Election;
@@ -42,11 +42,8 @@ impl Election for ElectionService {
         let (metadata, _, message) = request.into_parts();
         let caller = Caller::of(&metadata);
         let lease = self.0.lease(&caller, message.lease).await?;
-        let mut acquisition = Acquisition::campaign(message.name, lease, message.value);
-        let guard = WaiterGuard::new(&self.0, &caller, &acquisition);
-        let (header, place) = self.0.run_recipe(&caller, &mut acquisition).await?;
-        let place = place.map_err(from_recipe)?;
-        guard.disarm();
+        let acquisition = Acquisition::campaign(message.name, lease, message.value);
+        let (header, place) = self.0.acquire(caller, acquisition).await?;
         Ok(Response::new(pb::CampaignResponse { header, leader: Some(from_lock_key(place)) }))
     }
 
@@ -98,8 +95,8 @@ impl Election for ElectionService {
         request: Request<pb::ResignRequest>,
     ) -> Result<Response<pb::ResignResponse>, Status> {
         let (metadata, _, message) = request.into_parts();
-        let mut departure = Departure::resign(&to_lock_key(message.leader)?);
-        let (header, left) = self.0.run_recipe(&Caller::of(&metadata), &mut departure).await?;
+        let departure = Departure::resign(&to_lock_key(message.leader)?);
+        let (header, left) = self.0.depart(&Caller::of(&metadata), departure).await?;
         left.map_err(from_recipe)?;
         Ok(Response::new(pb::ResignResponse { header }))
     }

@@ -7,15 +7,15 @@ pub(crate) mod elections;
 pub(crate) mod locks;
 
 use std::future::poll_fn;
+use std::pin::Pin;
 use std::time::Duration;
 
-use bytes::Bytes;
-use quorate_member::recipes::{Acquisition, Departure, RecipeError, Step};
+use quorate_member::recipes::{Acquisition, Departure, LockKey, RecipeError, Step};
 use quorate_member::{
     Error, LeaseRequest, LeaseResponse, Request, Response, ResponseBody, StreamRequest,
     StreamResponse,
 };
-use quorate_mvcc::{LeaseId, Ttl, WatchNews, WatchRequest};
+use quorate_mvcc::{KeyValue, LeaseId, Ttl, WatchNews, WatchRequest};
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::{Code, Status};
 
@@ -29,80 +29,108 @@ const DEFAULT_TTL_SECONDS: i64 = 60;
 /// A watch is of one key, or ends at its first event, so it needs little flow-control credit.
 const WATCH_CREDIT_BYTES: u64 = 1 << 16;
 
-/// The interface of the recipes, each with its own type of outcome.
-pub(super) trait Recipe {
-    type Outcome;
+type Answer = Result<Result<Response, Error>, Status>;
 
-    fn next(&self) -> Step<Self::Outcome>;
-    fn answered(&mut self, result: Result<Response, Error>);
-    fn woken(&mut self);
-}
-
-/// Deletes a waiter's key if its client leaves before it holds the lock or leads the election.
-/// Otherwise the waiters behind it would wait for ever.
-pub(super) struct WaiterGuard {
+/// A call of Lock or Campaign. It cleans up when it is dropped, which happens however the call ends.
+/// Otherwise the waiters behind its key would wait for as long as its lease lives.
+struct AcquiringCall {
     api: Api,
     caller: Caller,
-    key: Option<Bytes>,
+    /// `None` once the call has succeeded.
+    acquisition: Option<Acquisition>,
+    /// The request under way. It may write the key even if the client has left.
+    pending: Option<Pin<Box<dyn Future<Output = Answer> + Send>>>,
 }
 
-impl WaiterGuard {
-    pub(super) fn new(api: &Api, caller: &Caller, acquisition: &Acquisition) -> WaiterGuard {
-        WaiterGuard {
-            api: api.clone(),
-            // The key also has to go if the wait has outlasted a signed token.
-            caller: Caller { expires: None, ..caller.clone() },
-            key: Some(acquisition.key().clone()),
-        }
-    }
-
-    pub(super) fn disarm(mut self) {
-        self.key = None;
+impl AcquiringCall {
+    async fn run(&mut self) -> Result<(Option<ResponseHeader>, LockKey), Status> {
+        let acquisition = self.acquisition.as_mut().expect("a call runs once");
+        let mut header = None;
+        let place = loop {
+            match acquisition.next() {
+                Step::Done(outcome) => break outcome.map_err(from_recipe)?,
+                Step::Wait(watch) => {
+                    self.api.wait_for(&self.caller, watch).await?;
+                    acquisition.woken();
+                }
+                Step::Ask(request) => {
+                    let api = self.api.clone();
+                    let caller = self.caller.clone();
+                    let call = Box::pin(async move { api.try_call(&caller, request).await });
+                    let answer = self.pending.insert(call).await;
+                    self.pending = None;
+                    let answer = answer?;
+                    header = answer.as_ref().ok().map(|answer| self.api.header_of(answer));
+                    acquisition.answered(answer);
+                }
+            }
+        };
+        self.acquisition = None;
+        Ok((header, place))
     }
 }
 
-impl Drop for WaiterGuard {
+impl Drop for AcquiringCall {
     fn drop(&mut self) {
-        let Some(key) = self.key.take() else { return };
-        let (api, caller) = (self.api.clone(), self.caller.clone());
+        let Some(mut acquisition) = self.acquisition.take() else { return };
+        let pending = self.pending.take();
+        let api = self.api.clone();
+        // The key also has to go if the wait has outlasted a signed token.
+        let caller = Caller { expires: None, ..self.caller.clone() };
         tokio::spawn(async move {
-            // If this fails, the key expires with its lease.
-            let _ = api.run_recipe(&caller, &mut Departure::unlock(key)).await;
+            if let Some(pending) = pending
+                && let Ok(answer) = pending.await
+            {
+                acquisition.answered(answer);
+            }
+            if let Some(departure) = acquisition.clean_up() {
+                // If this fails, the key expires with its lease.
+                let _ = api.depart(&caller, departure).await;
+            }
         });
     }
 }
 
 impl Api {
-    /// Runs a recipe to its end. The header is that of the last answer.
-    pub(super) async fn run_recipe<R: Recipe>(
+    /// Waits until the client holds the name. The header is that of the last answer.
+    async fn acquire(
+        &self,
+        caller: Caller,
+        acquisition: Acquisition,
+    ) -> Result<(Option<ResponseHeader>, LockKey), Status> {
+        let acquisition = Some(acquisition);
+        AcquiringCall { api: self.clone(), caller, acquisition, pending: None }.run().await
+    }
+
+    /// Runs a departure to its end. The header is that of the last answer.
+    async fn depart(
         &self,
         caller: &Caller,
-        recipe: &mut R,
-    ) -> Result<(Option<ResponseHeader>, R::Outcome), Status> {
+        mut departure: Departure,
+    ) -> Result<(Option<ResponseHeader>, Result<(), RecipeError>), Status> {
         let mut header = None;
         loop {
-            match recipe.next() {
+            let request = match departure.next() {
+                Step::Ask(request) => request,
                 Step::Done(outcome) => return Ok((header, outcome)),
-                Step::Wait(watch) => {
-                    self.wait_for(caller, watch).await?;
-                    recipe.woken();
-                }
-                Step::Ask(request) => {
-                    let answer = self.try_call(caller, request).await?;
-                    header = answer.as_ref().ok().map(|answer| self.header_of(answer)).or(header);
-                    recipe.answered(answer);
-                }
+                Step::Wait(_) => unreachable!("a departure needs no watch"),
+            };
+            let mut answer = self.try_call(caller, request).await?;
+            header = answer.as_ref().ok().map(|answer| self.header_of(answer));
+            // A missing key counts as one of revision 0. Its delete changes nothing, but needs the
+            // permission to write, as in etcd.
+            if let Ok(Response { body: ResponseBody::Range(found), .. }) = &mut answer
+                && found.kvs.is_empty()
+            {
+                found.kvs.push(KeyValue::default());
             }
+            departure.answered(answer);
         }
     }
 
     /// Sends a request to the member. A refusal is returned after a pause, since the recipe may
     /// repeat the request.
-    pub(super) async fn try_call(
-        &self,
-        caller: &Caller,
-        request: Request,
-    ) -> Result<Result<Response, Error>, Status> {
+    async fn try_call(&self, caller: &Caller, request: Request) -> Answer {
         let refused = match self.send(caller.clone(), request).response().await {
             Ok(answer) => return Ok(Ok(answer)),
             Err(Refusal::Member(error)) => error,

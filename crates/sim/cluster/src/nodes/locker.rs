@@ -75,9 +75,7 @@ pub(crate) struct LockerNode {
     /// The header of the last answer.
     header: Option<EtcdResult>,
     held_since_heal: bool,
-    /// Whether the locker has resigned, and may campaign again with the same lease. It takes no
-    /// lock with the lease of an earlier lock: an unlock deletes the key without a condition, as
-    /// with etcd's clients, and a late copy of the unlock would end the next hold.
+    /// Whether the locker has resigned, and may campaign again with the same lease.
     has_session: bool,
     /// The create and mod revisions of the observed leader's key.
     observed: Option<(Revision, Revision)>,
@@ -537,9 +535,9 @@ impl LockerNode {
 
     /// Ends a wait or an observation that has lasted for long enough.
     fn give_up_waiting(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
-        let key = match &self.state {
+        let acquisition = match &self.state {
             TurnState::Acquiring(acquisition) if !run.phase.is_healed() => {
-                Some(acquisition.key().clone())
+                Some(acquisition.clone())
             }
             TurnState::Observing(_) => None,
             _ => return,
@@ -549,11 +547,12 @@ impl LockerNode {
             return io.set_timer(GIVE_UP, BACKOFF);
         }
         self.stop_waiting("it lost patience", run, io);
-        let Some(key) = key else { return self.rest(BACKOFF, io) };
+        let Some(acquisition) = acquisition else { return self.rest(BACKOFF, io) };
         io.mark("lock-given-up-in-the-row");
         let operation = self.operation.take().expect("a Lock is pending");
         run.recorder.info(world_time(io.now()), operation, "it lost patience");
-        self.release(key.clone(), Departure::unlock(key), run, io);
+        let clean_up = acquisition.clean_up().expect("a call that waits has written its key");
+        self.release(acquisition.key().clone(), clean_up, run, io);
     }
 
     fn rest(&mut self, pause: Nanos, io: &mut Io<'_>) {

@@ -11,7 +11,7 @@ pub struct AuthRevision(pub u64);
 
 /// The sender of a request, and the revision at which they were identified: later changes may
 /// concern them.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     /// The user's name.
     pub user: String,

@@ -69,7 +69,9 @@ pub use api::inputs_and_outputs::DiskQueue;
 pub use api::inputs_and_outputs::{
     BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Ticket, Timer,
 };
-pub use api::leases::{LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
+pub use api::leases::{
+    LeaseMessage, LeaseRequest, LeaseResponse, LeaseState, RenewalVerdict, Renewer,
+};
 pub use api::log_comparison::{LogAnswer, LogMessage, LogQuestion};
 pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
 pub use api::peer_store_messages::StoreMessage;

@@ -1,6 +1,7 @@
 //! Clients' requests about leases, and the messages about them between members.
 
 use bytes::Bytes;
+use quorate_auth::Identity;
 use quorate_mvcc::{
     Error as StoreError, GrantNumber, LeaseCheckpoint, LeaseGrantResponse, LeaseId,
     LeaseRevokeRequest, LeaseRevokeResponse, Revision, Ttl,
@@ -126,7 +127,7 @@ impl LeaseResponse {
 }
 
 /// A message about a lease between members. It may be lost, come late or twice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum LeaseMessage {
     /// A follower forwards its client's query.
     Ask {
@@ -134,6 +135,15 @@ pub enum LeaseMessage {
         id: LeaseId,
         /// Whether to renew the lease.
         renews: bool,
+        /// Who renews it.
+        renewer: Renewer,
+    },
+    /// Renewals wait at a follower, and their leases must not expire meanwhile. It has no answer.
+    Extend {
+        /// The leases.
+        ids: Vec<LeaseId>,
+        /// Who renews them.
+        renewer: Renewer,
     },
     /// The leader's answer to [`LeaseMessage::Ask`].
     Tell {
@@ -141,7 +151,31 @@ pub enum LeaseMessage {
         applied: LogIndex,
         /// The lease, `None` if there was none.
         state: Option<LeaseState>,
+        /// Whether the renewer may renew it.
+        verdict: RenewalVerdict,
     },
+}
+
+/// The client behind a renewal, as its member has identified it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Renewer {
+    /// The query is no renewal, or its member is of 0.7.0 and judges its clients alone.
+    Unnamed,
+    /// A client without a login.
+    Anonymous,
+    /// A user.
+    User(Identity),
+}
+
+/// How a leader judges a [`Renewer`], by all that was committed when the renewal arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum RenewalVerdict {
+    /// The follower may answer its client at once.
+    Permitted,
+    /// The lease is renewed if it exists, but the follower has to judge its client.
+    Undecided,
+    /// The lease is not renewed, and the answer says nothing about it.
+    Refused,
 }
 
 /// A lease as the leader knows it.

@@ -17,12 +17,20 @@ pub enum RenewalRequest {
         /// The leases. `None` is the id 0, which no lease has: the driver checks its caller.
         leases: Vec<Option<LeaseId>>,
     },
+    /// Keeps leases from expiring whose renewals the driver has read, but holds back because the stream
+    /// is full. It has no answer.
+    Extend {
+        /// The token that the client was given when it logged in, if it did.
+        credential: Option<String>,
+        /// The leases.
+        leases: Vec<LeaseId>,
+    },
     /// Closes the stream, because the client is gone or an error has ended it.
     Close,
 }
 
 impl RenewalRequest {
-    /// The driver stops reading a stream at this many renewals without an answer. It takes about a
+    /// The driver holds a stream's requests back at this many without an answer. It takes about a
     /// megabyte, like the credit of a stream of watches. A client with fewer leases has all its
     /// repeated renewals merged.
     pub const MAX_UNANSWERED: usize = 8_192;

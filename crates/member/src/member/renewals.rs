@@ -24,8 +24,29 @@ impl Member {
             return;
         }
         self.advance_clock(now);
+        self.extend_on_arrival(&request);
         self.renewals.handle(stream, request, &self.core);
         self.finish(disk);
+    }
+
+    fn extend_on_arrival(&mut self, request: &RenewalRequest) {
+        let Member { core, requests, actions, renewals, .. } = self;
+        let forwards = !core.consensus.leads() && core.state.is_caught_up();
+        let (credential, ids) = match request {
+            // The leader extends each lease when it gets the renewal itself.
+            RenewalRequest::Renew { leases, .. }
+                if forwards && renewals.has_room_for(leases.len()) =>
+            {
+                return;
+            }
+            RenewalRequest::Renew { credential, leases } => {
+                (credential, leases.iter().flatten().copied().collect())
+            }
+            RenewalRequest::Extend { credential, leases } => (credential, leases.clone()),
+            RenewalRequest::Close => return,
+        };
+        self.leases.extend(credential.as_deref(), ids, core, &mut requests.tokens, actions);
+        self.carry_out_actions();
     }
 
     /// Takes the next answer on a stream of renewals. An error ends the stream, whose requests the
@@ -50,7 +71,7 @@ impl Member {
             return;
         }
         while let Some(query) = self.renewals.begin_next() {
-            enqueue_query(query, &self.core, &mut self.requests.reads);
+            enqueue_query(query, &self.core, &mut self.requests);
         }
         self.answer_confirmed_reads(disk);
     }

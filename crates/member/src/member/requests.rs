@@ -349,7 +349,8 @@ impl Member {
         self.housekeeping = false;
         let now = self.core.now;
         let mut expired = self.requests.proposals.expire(now);
-        self.leases.extend_for_overdue_renewals(&self.core, &mut self.requests);
+        let Member { renewals, core, requests, actions, .. } = self;
+        self.leases.extend_for_waiting_renewals(renewals, core, requests, actions);
         let mut reads = self.requests.reads.expire(now);
         reads.extend(self.requests.scans.expire(now));
         self.resume_scans();
@@ -365,7 +366,7 @@ impl Member {
             self.reply(token, Err(Error::TimedOut));
         }
         self.repeat_lost_writes();
-        self.leases.retry_queries(&self.core, &mut self.requests.reads, &mut self.actions);
+        self.leases.retry_queries(&self.core, &mut self.requests, &mut self.actions);
         self.carry_out_actions();
         let before = now.0.checked_sub(self.core.config.read_retry_ns);
         let late = before.and_then(|before| self.requests.reads.retry(now, Time(before)));
@@ -390,6 +391,9 @@ fn waits_for_long_write(read: &Read, state: &AppliedState) -> bool {
     let needs_permission = || state.cluster.auth.is_enabled();
     state.store.is_in_long_write()
         && match read {
+            // These know themselves which entries they need.
+            Read::Lease(query) if query.is_bulk_renewal() => false,
+            Read::LeaseAnswered(query, _) if query.is_permitted => false,
             Read::Lease(query) | Read::LeaseAnswered(query, _) => {
                 needs_permission() || query.kind == QueryKind::TimeLeft { keys: true }
             }

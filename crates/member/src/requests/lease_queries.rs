@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_mvcc::LeaseId;
 use quorate_raft::{LogIndex, NodeId};
 
-use crate::api::leases::{LeaseMessage, LeaseRequest};
+use crate::api::leases::{LeaseMessage, LeaseRequest, Renewer};
 use crate::api::renewals::RenewalId;
 use crate::api::request::{Request, RequestToken};
 use crate::time::Time;
@@ -20,6 +20,8 @@ pub(crate) struct LeaseQuery {
     /// For a bulk renewal, the index with which it was confirmed. It may be answered before that is
     /// applied.
     pub(crate) read_index: LogIndex,
+    /// The leader has permitted this renewal, so the follower's older state need not judge it.
+    pub(crate) is_permitted: bool,
 }
 
 /// The client or member that waits for the answer to a [`LeaseQuery`].
@@ -29,8 +31,8 @@ pub(crate) enum Requester {
     Client(RequestToken, Option<String>),
     /// A stream of renewals of this member, with its client's token.
     Stream(RenewalId, Option<String>),
-    /// A peer, and the number that it gave the query.
-    Member(NodeId, u64),
+    /// A peer, the number that it gave the query, and its client.
+    Member(NodeId, u64, Renewer),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +57,14 @@ impl LeaseQuery {
         kind: QueryKind,
         deadline: Time,
     ) -> LeaseQuery {
-        LeaseQuery { requester, id, kind, deadline, read_index: LogIndex::ZERO }
+        LeaseQuery {
+            requester,
+            id,
+            kind,
+            deadline,
+            read_index: LogIndex::ZERO,
+            is_permitted: false,
+        }
     }
 
     /// Whether this is a renewal of a stream or of a peer. Those come by the thousand, so they do not
@@ -72,8 +81,8 @@ impl LeaseQuery {
         })
     }
 
-    pub(crate) fn message(&self) -> LeaseMessage {
-        LeaseMessage::Ask { id: self.id, renews: self.kind == QueryKind::Renewal }
+    pub(crate) fn message(&self, renewer: Renewer) -> LeaseMessage {
+        LeaseMessage::Ask { id: self.id, renews: self.kind == QueryKind::Renewal, renewer }
     }
 }
 

@@ -9,7 +9,7 @@ use quorate_raft::{LogIndex, ReadId};
 
 use crate::api::leases::LeaseState;
 use crate::api::request::{Request, RequestToken};
-use crate::requests::lease_queries::{LeaseQuery, QueryKind};
+use crate::requests::lease_queries::LeaseQuery;
 use crate::time::Time;
 
 /// A request that waits for a read index.
@@ -200,14 +200,14 @@ impl Reads {
         ready
     }
 
-    /// The confirmed renewals whose deadline has passed.
-    pub(crate) fn overdue_renewals(&self, now: Time) -> impl Iterator<Item = &LeaseQuery> {
-        let reads = self.confirmed.iter().flat_map(|(_, reads)| reads);
-        let queries = reads.filter_map(|read| match read {
-            Read::Lease(query) => Some(query),
-            _ => None,
-        });
-        queries.filter(move |query| query.kind == QueryKind::Renewal && query.deadline <= now)
+    /// The lease queries among the reads.
+    pub(crate) fn lease_queries(&self) -> impl Iterator<Item = &LeaseQuery> {
+        let sent = self.sent.iter().flat_map(|sent| &sent.reads);
+        let confirmed = self.confirmed.iter().flat_map(|(_, reads)| reads);
+        self.unsent.iter().chain(sent).chain(confirmed).filter_map(|read| match read {
+            Read::Lease(query) | Read::LeaseAnswered(query, _) => Some(query),
+            Read::Client(_) | Read::CatchUp => None,
+        })
     }
 
     /// Removes the reads whose deadline has passed, and returns their tokens.

@@ -63,7 +63,7 @@ pub(super) fn enable_with_root(group: &mut Group) -> String {
 
 /// A group with authentication, and the tokens of `root` and of `alice`, who may read and write
 /// what begins with `a`, read `shared` and write `drop`.
-fn guarded(size: usize) -> (Group, String, String) {
+pub(super) fn guarded(size: usize) -> (Group, String, String) {
     let mut group = led(size);
     group.write([put("shared", "1"), put("secret", "1"), put("a", "1")]);
     let add = |name: &str| AuthRequest::UserAdd { name: name.into(), password: Some("#".into()) };

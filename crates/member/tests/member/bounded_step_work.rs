@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use quorate_member::{
-    Error, Input, LeaseRequest, LeaseResponse, Request, ResponseBody, StreamRequest, Timer,
+    Error, Input, LeaseRequest, LeaseResponse, RenewalRequest, Request, ResponseBody,
+    StreamRequest, Timer,
 };
 use quorate_mvcc::{
     DeleteRangeRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, StreamId,
@@ -164,6 +165,22 @@ fn a_lease_whose_renewal_waits_behind_a_deletion_does_not_expire() {
     work(&mut group, 0, usize::MAX);
     let body = group.answer(renewal).expect("the lease lives").body;
     assert!(matches!(body, ResponseBody::Lease(LeaseResponse::KeptAlive { .. })));
+}
+
+#[test]
+fn guarantee_25_a_streams_renewal_is_answered_during_a_deletion_with_authentication_too() {
+    let mut group = filled(STEP_LIMIT);
+    group.write([grant(2, 5)]);
+    let root = enable_with_root(&mut group);
+    group.ask_as(0, Some(&root), delete("k", "k60"));
+    work(&mut group, 0, 1);
+    let renewal = RenewalRequest::Renew { credential: Some(root), leases: vec![Some(lease(2))] };
+    group.members[0].handle_renewals(group.now, StreamId(1), renewal, &group.disks[0]);
+    group.collect(0);
+    group.settle();
+    assert!(group.members[0].store().is_in_long_write());
+    let (_, answer) = group.members[0].poll_renewal().expect("it does not wait");
+    assert_eq!(answer.expect("it is permitted").ttl, Some(Ttl(5)));
 }
 
 fn keep_alive(id: i64) -> Request {

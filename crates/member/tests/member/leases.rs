@@ -5,8 +5,8 @@ use quorate_raft::{LogIndex, NodeId, Role};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{
-    Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, LeaseResponse, PeerMessage, Request,
-    RequestToken, Response, ResponseBody, Time, Timer,
+    Alarm, AlarmKind, AlarmRequest, Error, LeaseMessage, LeaseRequest, LeaseResponse, PeerMessage,
+    Renewer, Request, RequestToken, Response, ResponseBody, Time, Timer,
 };
 
 const TICK_NS: u64 = SECOND / 4;
@@ -372,7 +372,7 @@ fn a_question_whose_answer_was_lost_is_asked_again() {
 }
 
 #[test]
-fn a_renewal_that_meets_an_alarm_adds_no_entries_and_succeeds_after_it() {
+fn an_old_followers_renewal_that_meets_an_alarm_adds_no_entries_and_succeeds_after_it() {
     let mut group = Group::with(3, |config| config.lease_checkpoint_ns = 2 * SECOND);
     group.campaign(0);
     group.settle();
@@ -380,7 +380,10 @@ fn a_renewal_that_meets_an_alarm_adds_no_entries_and_succeeds_after_it() {
     pass(&mut group, 5 * SECOND, None);
     let alarm = Alarm { member: NodeId(3), kind: AlarmKind::Corrupt };
     let renewal = group.ask(1, keep_alive(1));
-    let forwarded = group.messages.pop_back().expect("the follower asks its leader");
+    let mut forwarded = group.messages.pop_back().expect("the follower asks its leader");
+    if let PeerMessage::Lease { message: LeaseMessage::Ask { renewer, .. }, .. } = &mut forwarded {
+        *renewer = Renewer::Unnamed;
+    }
     group.write([Request::Alarm(AlarmRequest::Activate(alarm))]);
     let last = group.members[0].view().log.last_index();
     group.deliver(forwarded);

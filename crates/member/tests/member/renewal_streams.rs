@@ -1,12 +1,14 @@
 //! Streams of renewals: many share one confirmation, and wait for no disk that they do not need.
 
-use quorate_auth::Error as AuthError;
-use quorate_member::{Error, Input, PeerMessage, RenewalRequest, Request, Time, Timer};
+use quorate_auth::{Error as AuthError, Request as AuthRequest};
+use quorate_member::{
+    Alarm, AlarmKind, AlarmRequest, Error, Input, PeerMessage, RenewalRequest, Request, Time, Timer,
+};
 use quorate_mvcc::{LeaseId, StreamId};
 use quorate_raft::{Body, NodeId, Role};
 use quorate_vfs::{DiskError, DiskPath};
 
-use super::auth::enable_with_root;
+use super::auth::{enable_with_root, guarded};
 use super::cluster_harness::{Group, SECOND, put};
 use super::leases::{attach, grant, revoke};
 
@@ -182,20 +184,143 @@ fn with_authentication_a_renewal_waits_for_a_put_that_may_forbid_it() {
     assert_eq!(answers(&mut group, 0), [Err(Error::Auth(AuthError::UserEmpty))]);
 }
 
-#[test]
-fn a_follower_relays_an_answer_only_once_it_has_applied_the_entry_of_the_clients_token() {
-    for (ahead, expected) in [(0, vec![Ok((1, TTL))]), (1, vec![])] {
-        let mut group = Group::led(3);
-        group.write([grant(1, TTL)]);
-        group.beat(0);
-        group.ask(0, put("a", "1"));
-        settle_without_disk(&mut group, 1);
-        let credential = Some(format!("token.{}", group.members[1].applied().0 + ahead));
-        let leases = vec![LeaseId::from_wire(1)];
-        send(&mut group, 1, STREAM, RenewalRequest::Renew { credential, leases });
-        settle_without_disk(&mut group, 1);
-        assert_eq!(answers(&mut group, 1), expected, "{ahead} ahead");
+fn renew_as(group: &mut Group, index: usize, token: Option<&str>, id: i64) {
+    let leases = vec![LeaseId::from_wire(id)];
+    send(
+        group,
+        index,
+        STREAM,
+        RenewalRequest::Renew { credential: token.map(str::to_owned), leases },
+    );
+}
+
+/// Lets seconds pass in which only the messages about leases arrive, so that no quorum confirms anything.
+fn pass_without_quorum(group: &mut Group, seconds: u64) {
+    for _ in 0..4 * seconds {
+        let is_lease = |message: &PeerMessage| matches!(message, PeerMessage::Lease { .. });
+        while let Some(position) = group.messages.iter().position(is_lease) {
+            let message = group.messages.remove(position).expect("it was just found");
+            group.deliver(message);
+        }
+        group.now.0 += SECOND / 4;
+        (0..3).for_each(|index| group.fire(index, Timer::Housekeeping));
     }
+}
+
+#[test]
+fn guarantee_25_renewals_that_arrive_in_time_save_their_leases_while_no_quorum_answers() {
+    const LEASES: i64 = 2_500;
+    for index in [0, 1] {
+        let (mut group, _, alice) = guarded(3);
+        group.members.iter_mut().for_each(|member| member.set_step_limit(u64::MAX));
+        for id in 1..=LEASES + 1 {
+            group.ask_as(0, Some(&alice), grant(id, 2));
+        }
+        group.settle();
+        pass_without_quorum(&mut group, 1);
+        let leases = (1..=LEASES).map(LeaseId::from_wire).collect();
+        send(&mut group, index, STREAM, RenewalRequest::Renew { credential: Some(alice), leases });
+        pass_without_quorum(&mut group, 3);
+        group.settle();
+        assert_eq!(answers(&mut group, index), Vec::from_iter((1..=LEASES).map(|id| Ok((id, 2)))));
+        let left = group.members[0].store().leases().after(None).count();
+        assert_eq!(left, LEASES as usize, "the one that nobody has renewed is gone");
+    }
+}
+
+#[test]
+fn guarantee_25_a_renewal_that_its_driver_holds_back_saves_its_lease_if_it_is_permitted() {
+    for index in [0, 1] {
+        let (mut group, root, alice) = guarded(3);
+        for request in [grant(1, 3), grant(2, 3), attach("a", 1), attach("secret", 2)] {
+            group.ask_as(0, Some(&root), request);
+        }
+        group.settle();
+        pass_without_quorum(&mut group, 2);
+        let leases = [1, 2].into_iter().filter_map(LeaseId::from_wire).collect();
+        send(&mut group, index, STREAM, RenewalRequest::Extend { credential: Some(alice), leases });
+        pass_without_quorum(&mut group, 2);
+        group.settle();
+        let left = group.members[0].store().leases().after(None).map(|(id, _)| Some(id));
+        assert_eq!(Vec::from_iter(left), [LeaseId::from_wire(1)]);
+    }
+}
+
+#[test]
+fn with_authentication_a_renewal_needs_no_slow_disk_either() {
+    for (slow, asked) in [(0, 0), (0, 1), (1, 1)] {
+        let (mut group, root, alice) = guarded(3);
+        for request in [grant(1, TTL), attach("a", 1)] {
+            group.ask_as(0, Some(&alice), request);
+        }
+        group.settle();
+        group.ask_as(2, Some(&root), put("secret", "2"));
+        settle_without_disk(&mut group, slow);
+        renew_as(&mut group, asked, Some(&alice), 1);
+        settle_without_disk(&mut group, slow);
+        assert_eq!(
+            answers(&mut group, asked),
+            [Ok((1, TTL))],
+            "n{slow} is slow, n{asked} is asked"
+        );
+    }
+}
+
+#[test]
+fn guarantee_34_no_renewal_succeeds_by_permissions_that_a_slow_disk_keeps_old() {
+    let name = || "alice".to_owned();
+    let alarm = Alarm { member: NodeId(3), kind: AlarmKind::Corrupt };
+    let denied = Error::Auth(AuthError::PermissionDenied);
+    let changes = [
+        (attach("secret", 1), denied),
+        (Request::Auth(AuthRequest::UserRevokeRole { name: name(), role: "role".into() }), denied),
+        (
+            Request::Auth(AuthRequest::UserChangePassword { name: name(), password: "##".into() }),
+            Error::Auth(AuthError::InvalidToken),
+        ),
+        (Request::Alarm(AlarmRequest::Activate(alarm)), Error::Corrupt),
+    ];
+    for (slow, asked) in [(0, 0), (0, 1), (1, 1)] {
+        for (change, refusal) in changes.clone() {
+            let (mut group, root, alice) = guarded(3);
+            for request in [grant(1, TTL), attach("a", 1)] {
+                group.ask_as(0, Some(&alice), request);
+            }
+            group.settle();
+            let token = group.ask_as(2, Some(&root), change);
+            settle_without_disk(&mut group, slow);
+            group.answer(token).expect("the other two commit it");
+            renew_as(&mut group, asked, Some(&alice), 1);
+            settle_without_disk(&mut group, slow);
+            group.settle();
+            assert_eq!(
+                answers(&mut group, asked),
+                [Err(refusal)],
+                "n{slow} is slow, n{asked} is asked"
+            );
+        }
+    }
+}
+
+#[test]
+fn guarantee_34_a_follower_that_has_not_applied_auth_enable_renews_nothing_without_a_login() {
+    let (mut group, root, _) = guarded(3);
+    for request in [grant(1, 5), Request::Auth(AuthRequest::Disable)] {
+        group.ask_as(0, Some(&root), request);
+        group.settle();
+    }
+    pass_without_quorum(&mut group, 2);
+    group.ask(0, Request::Auth(AuthRequest::Enable));
+    settle_without_disk(&mut group, 1);
+    let time_left =
+        |group: &Group| LeaseId::from_wire(1).and_then(|id| group.members[0].lease_time_left(id));
+    let before = time_left(&group);
+    renew(&mut group, 1, STREAM, [1]);
+    settle_without_disk(&mut group, 1);
+    assert_eq!(answers(&mut group, 1), []);
+    group.settle();
+    assert_eq!(answers(&mut group, 1), [Err(Error::Auth(AuthError::UserEmpty))]);
+    assert_eq!(time_left(&group), before);
 }
 
 #[test]

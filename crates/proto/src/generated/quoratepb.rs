@@ -281,7 +281,7 @@ pub struct Offer {
     pub manifest: ::prost::bytes::Bytes,
 }
 /// A query or an answer about a lease's remaining TTL, which only the leader knows.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Lease {
     #[prost(uint64, tag = "1")]
     pub from: u64,
@@ -295,7 +295,7 @@ pub struct Lease {
 }
 /// Nested message and enum types in `Lease`.
 pub mod lease {
-    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Message {
         #[prost(message, tag = "4")]
         Ask(super::LeaseQuestion),
@@ -303,13 +303,29 @@ pub mod lease {
         Tell(super::LeaseAnswer),
     }
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseQuestion {
     #[prost(int64, tag = "1")]
     pub id: i64,
     /// Renews the lease.
     #[prost(bool, tag = "2")]
     pub renews: bool,
+    /// Missing if the sender is of 0.7.0 or earlier.
+    #[prost(message, optional, tag = "3")]
+    pub renewer: ::core::option::Option<Renewer>,
+    /// If there are any, the message only extends these leases. A leader of 0.7.0 takes it for a query
+    /// about the first one's TTL, whose answer the sender ignores.
+    #[prost(int64, repeated, tag = "4")]
+    pub extends: ::prost::alloc::vec::Vec<i64>,
+}
+/// The client that renews a lease.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Renewer {
+    /// Empty without a login.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub auth_revision: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseAnswer {
@@ -319,6 +335,11 @@ pub struct LeaseAnswer {
     /// Missing if there was no such lease.
     #[prost(message, optional, tag = "2")]
     pub state: ::core::option::Option<LeaseState>,
+    /// The leader's verdict on the renewer. If neither is set, it has none.
+    #[prost(bool, tag = "3")]
+    pub is_permitted: bool,
+    #[prost(bool, tag = "4")]
+    pub is_refused: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseState {

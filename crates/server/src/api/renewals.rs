@@ -1,8 +1,10 @@
 //! Carries a client's renewals to the member, and their answers back.
 //!
-//! It reads ahead while the member has room for the stream. A client that sends faster, or reads no
-//! answers, meets the flow control of its connection.
+//! It reads on when the member has no room for the stream, so that a renewal behind thousands of others
+//! still extends its lease in time. A client that sends even more, or reads no answers, meets the flow
+//! control of its connection.
 
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use quorate_member::RenewalResponse;
@@ -16,6 +18,8 @@ use crate::member_channel::{Refusal, RenewalStream};
 
 /// How many renewals go to the member at once, so that other clients of this thread get their turn.
 const MAX_BATCH_RENEWALS: usize = 512;
+/// How many renewals may wait for room in the stream. They take half a megabyte.
+const MAX_BACKLOG_RENEWALS: usize = 65_536;
 
 type Requests = Streaming<LeaseKeepAliveRequest>;
 /// Whether further requests may follow, or else how they have ended.
@@ -30,7 +34,10 @@ pub(super) async fn serve(
 ) -> Result<(), Status> {
     let mut stream = RenewalStream::open(&api.member).await?;
     let mut reading = Reading::Continue(());
-    while reading.is_continue() || stream.is_waiting() {
+    let mut backlog = VecDeque::new();
+    while reading.is_continue() || stream.is_waiting() || !backlog.is_empty() {
+        let may_read =
+            reading.is_continue() && backlog.len() + MAX_BATCH_RENEWALS <= MAX_BACKLOG_RENEWALS;
         tokio::select! {
             biased;
             answer = stream.next(), if stream.is_waiting() => {
@@ -38,13 +45,22 @@ pub(super) async fn serve(
                     return Ok(());
                 }
             }
-            first = requests.message(), if reading.is_continue() && stream.room() > 0 => {
-                let mut leases = Vec::new();
-                let limit = stream.room().min(MAX_BATCH_RENEWALS);
-                reading = read_batch(first, &mut requests, limit, &mut leases).await;
+            () = async {}, if !backlog.is_empty() && stream.room() > 0 => {
+                let count = backlog.len().min(stream.room()).min(MAX_BATCH_RENEWALS);
+                let leases = backlog.drain(..count).collect();
                 if let Err(refusal) = forward(&api, &caller, leases, &mut stream).await {
                     reading = Reading::Break(Err(refusal.into()));
+                    backlog.clear();
                 }
+            }
+            first = requests.message(), if may_read => {
+                let mut leases = Vec::new();
+                reading = read_batch(first, &mut requests, &mut leases).await;
+                let held_back = Vec::from_iter(leases.iter().skip(stream.room()).flatten().copied());
+                if !held_back.is_empty() {
+                    stream.extend(caller.clone().into_token(), held_back).await?;
+                }
+                backlog.extend(leases);
             }
         }
     }
@@ -55,7 +71,6 @@ pub(super) async fn serve(
 async fn read_batch(
     first: Result<Option<LeaseKeepAliveRequest>, Status>,
     requests: &mut Requests,
-    limit: usize,
     leases: &mut Vec<Option<LeaseId>>,
 ) -> Reading {
     let mut next = first;
@@ -66,7 +81,7 @@ async fn read_batch(
         }
         next = tokio::select! {
             biased;
-            next = requests.message(), if leases.len() < limit => next,
+            next = requests.message(), if leases.len() < MAX_BATCH_RENEWALS => next,
             () = async {} => return Reading::Continue(()),
         };
     }
@@ -78,9 +93,6 @@ async fn forward(
     leases: Vec<Option<LeaseId>>,
     stream: &mut RenewalStream,
 ) -> Result<(), Refusal> {
-    if leases.is_empty() {
-        return Ok(());
-    }
     // No lease has the id 0, so the member checks nothing for it.
     if leases.contains(&None) {
         api.authorize(caller, Privilege::Login).await?;

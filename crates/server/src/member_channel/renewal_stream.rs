@@ -59,6 +59,16 @@ impl RenewalStream {
         self.member.send_event(event).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
+    /// Keeps leases from expiring whose renewals wait for room.
+    pub(crate) async fn extend(
+        &mut self,
+        credential: Option<String>,
+        leases: Vec<LeaseId>,
+    ) -> Result<(), Refusal> {
+        let event = Event::Renewals(self.id, RenewalRequest::Extend { credential, leases });
+        self.member.send_event(event).await.map_err(|MemberStopped| Refusal::Stopped)
+    }
+
     /// Waits for the next answer. It has a timeout of its own, in case the member's thread is too
     /// slow to report one. Dropping the future loses no answer.
     pub(crate) async fn next(&mut self) -> Result<RenewalResponse, Refusal> {

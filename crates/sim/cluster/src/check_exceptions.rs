@@ -111,9 +111,6 @@ exceptions! {
     /// StopsForItsDisk: a member may halt on damage to its store, so that its next start skips the
     /// file.
     StopsForDamage,
-    /// AsDocumented: while authentication is off, a follower judges a renewal by its own, older
-    /// state. Otherwise its disk could delay renewals.
-    RenewalJudgedLocally,
     /// BoundedSteps: the step has work that the store does not divide.
     IndivisibleWork,
     /// StepsDoNotWait: a member without peers searches its disk for a lost record in one step.

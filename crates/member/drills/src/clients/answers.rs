@@ -56,7 +56,7 @@ impl Call {
                 Route::Linearizable => true,
                 Route::Serializable => !step.before.is_caught_up || has_auth && is_token_new,
                 Route::Log | Route::Consensus => is_token_new || !step.before.is_caught_up,
-                Route::Lessor => has_auth && Kind::of(request) == Kind::LeaseKeepAlive,
+                Route::Lessor => Kind::of(request) == Kind::LeaseKeepAlive,
             },
             request: request.clone(),
             credential,
@@ -103,7 +103,7 @@ impl Call {
 
     /// Whether an answer is right that comes without an entry.
     pub(super) fn is_answered_by_state(&self, answer: &Outcome, step: &Step<'_>) -> bool {
-        // A follower may refuse a query by its own state, and relays the leader's earlier view.
+        // A follower may refuse a TTL query by its own state, and relays the leader's earlier view.
         let is_failed_query = self.route == Route::Lessor && answer.is_err();
         let first = match self.route {
             Route::Lessor if !is_failed_query => self.committed,

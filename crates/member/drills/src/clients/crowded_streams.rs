@@ -105,8 +105,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         Trouble::SlowLeader(_) => drill.pick(&[0, 0, 1]),
         _ => drill.pick(&[0, 1]),
     };
-    // With authentication a renewal needs its member's disk.
-    let has_auth = matches!(trouble, Trouble::SlowDisks(_) | Trouble::Faults) && drill.one_in(3);
+    let has_auth = drill.one_in(3);
     let tick = drill.pick(&[15, 25]) * MILLISECOND;
     let mut run = Run::new(trouble, tick, ttl, node);
     run.cluster.note(drill, || {

@@ -1,5 +1,6 @@
-//! A leader ends no lease while its holder may rely on it, and each soon afterwards. Its checkpoints
-//! keep a successor from extending a lease for long, and from shortening it at all.
+//! A leader ends no lease while its holder may rely on it, or within its TTL after a permitted renewal
+//! has arrived, and each soon afterwards. Its checkpoints keep a successor from extending a lease for
+//! long, and from shortening it at all.
 
 use std::collections::BTreeMap;
 
@@ -59,6 +60,8 @@ struct Lifetime {
     /// The bounds on the last moment at which the lease lives.
     earliest: u64,
     latest: u64,
+    /// The end of the TTL after the last renewal that arrived, whether or not it was answered.
+    saved_until: u64,
     /// What was committed while the lease certainly lived. A renewal may wait for that.
     committed_alive: LogIndex,
     checkpointed_at: Option<u64>,
@@ -131,17 +134,36 @@ impl LeaseTimes {
             Some(&Input::Request {
                 token,
                 request: Request::Lease(LeaseRequest::KeepAlive(id)),
-                ..
+                ref credential,
             }) => {
+                if !step.replies().any(|(to, result)| *to == token && result.is_err()) {
+                    self.note_arrival(id, credential.as_deref(), step);
+                }
                 self.renewals.push(Renewal { asker: Asker::Client(token), id, arrived_at });
             }
             Some(&Input::Peer(PeerMessage::Lease {
                 from,
                 question,
-                message: LeaseMessage::Ask { id, renews: true },
+                message: LeaseMessage::Ask { id, renews: true, .. },
                 ..
             })) => {
+                self.note_arrival(id, None, step);
                 self.renewals.push(Renewal { asker: Asker::Peer(from, question), id, arrived_at });
+            }
+            Some(&Input::Peer(PeerMessage::Lease {
+                from,
+                question,
+                message: LeaseMessage::Extend { ref ids, .. },
+                ..
+            })) => {
+                for &id in ids {
+                    self.note_arrival(id, None, step);
+                    self.renewals.push(Renewal {
+                        asker: Asker::Peer(from, question),
+                        id,
+                        arrived_at,
+                    });
+                }
             }
             _ => {}
         }
@@ -155,6 +177,19 @@ impl LeaseTimes {
             {
                 it.latest = it.latest.max(latest_end(self.clock, lease.ttl.0 * SECOND, step));
             }
+        }
+    }
+
+    /// A renewal saves its lease if the applied state permits it.
+    fn note_arrival(&mut self, id: LeaseId, credential: Option<&str>, step: &Step<'_>) {
+        let renewal = Request::Lease(LeaseRequest::KeepAlive(id));
+        if step.before.leads
+            && step.before.is_caught_up
+            && step.facts.log.admit(step.before.applied, credential, &renewal).is_ok()
+            && let Some(lease) = step.member.store().leases().get(id)
+            && let Some(lifetime) = self.leases.get_mut(&id)
+        {
+            lifetime.saved_until = self.clock + lease.ttl.0 * SECOND;
         }
     }
 
@@ -188,6 +223,10 @@ impl LeaseTimes {
             .get(&id)
             .is_some_and(|lifetime| time >= lifetime.earliest && entry >= lifetime.committed_alive);
         step.require(is_over, "early-expiry", || self.describe("ends a lease too early", id))?;
+        let is_saved = self.leases.get(&id).is_some_and(|it| self.clock < it.saved_until);
+        step.require(!is_saved, "renewal-in-vain", || {
+            self.describe("ends a lease whose renewal has arrived in time", id)
+        })?;
         step.require(self.in_flight.len() <= step.config.max_ending_leases, "mass-expiry", || {
             "ends more leases at once than its limit allows".to_owned()
         })

@@ -10,9 +10,9 @@
 //! unknown amount.
 //!
 //! # Limits
-//! A forward jump of less than a second passes for time, and shortens leases by that much. With a
-//! million leases, a new leader needs about 20 s, by calculation, to set their deadlines, and none
-//! expires before it has one.
+//! A forward jump of less than a second passes for time, so a driver needs a clock that cannot be
+//! set, as the server has. With a million leases, a new leader needs about 20 s, by calculation,
+//! to set their deadlines, and none expires before it has one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

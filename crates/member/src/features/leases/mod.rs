@@ -5,9 +5,14 @@
 //! has confirmed its leadership. The follower replies to its client once it has reached the
 //! leader's applied index.
 //!
-//! A renewal of a [stream](renewal_streams) promises no fresh revision, so a slow disk need not delay
-//! it. The leader waits only for the entries that [concern it](lookahead), and a follower only for
-//! the grant. With authentication on, it waits like a read: any put may change who may renew a lease.
+//! A renewal [extends](extensions) its lease as soon as it arrives, and only the answer waits. One of
+//! a [stream](renewal_streams) promises no fresh revision, so a slow disk need not delay it. The leader
+//! waits only for the entries that [concern it](lookahead), and a follower only for the grant.
+//!
+//! # Why no answer rests on old permissions
+//! A follower names the client to its leader, which judges it by all that was committed when the
+//! renewal arrived. If the leader cannot vouch for the client, the follower applies those entries, and
+//! judges itself. A refusal always waits for them, since the permission may be new.
 //!
 //! # Why no lease expires early
 //! - The leader expires a lease by an entry of its own term. If it was deposed without knowing,
@@ -20,13 +25,14 @@
 //! - If the log has a checkpoint of a lease, a renewal first clears it through the log, so that the
 //!   next leader does not count from it.
 //!
-//! A renewal may have to wait until the entries before it are applied, which a slow disk or damage
-//! may delay. So a lease expires only after the leader has applied all that was committed at its
-//! deadline, and has thereby served the renewals that were confirmed in time. One that times out
-//! during that wait still extends its lease.
+//! The permission for a renewal may be among the entries that a slow disk or damage keeps the leader
+//! from applying. So a lease expires only after the leader has applied all that was committed at its
+//! deadline, and has thereby served the renewals that were confirmed in time.
 
+mod extensions;
 pub(crate) mod lessor;
 mod lookahead;
+mod permissions;
 pub(crate) mod renewal_streams;
 
 use bytes::Bytes;
@@ -37,13 +43,14 @@ use quorate_raft::{DropReason, LogIndex, NodeId};
 use crate::action_queue::{Action, Actions};
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{Output, PeerMessage};
-use crate::api::leases::{Checkpoint, LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
+use crate::api::leases::{
+    Checkpoint, LeaseMessage, LeaseRequest, LeaseResponse, LeaseState, RenewalVerdict, Renewer,
+};
 use crate::api::request::{Request, RequestToken, ResponseBody};
 use crate::core::Core;
 use crate::features::leases::lessor::Lessor;
 use crate::features::leases::lookahead::Lookahead;
 use crate::requests::PendingRequests;
-use crate::requests::authentication::{identify, issued_at};
 use crate::requests::lease_queries::{ForwardedQueries, LeaseQuery, QueryKind, Requester};
 use crate::requests::proposals::Proposals;
 use crate::requests::read_index::{ClientRequest, Read, Reads};
@@ -58,6 +65,8 @@ pub(crate) struct Leases {
     lessor: Lessor,
     queries: ForwardedQueries,
     lookahead: Lookahead,
+    /// When the leases of waiting renewals are extended again.
+    next_extension: Time,
 }
 
 /// An entry about leases that the leader proposes itself.
@@ -84,6 +93,7 @@ impl Leases {
             lessor,
             queries: ForwardedQueries::new(first_query),
             lookahead: Lookahead::default(),
+            next_extension: Time(0),
         }
     }
 
@@ -134,7 +144,13 @@ impl Leases {
         }
         let ClientRequest { token, credential, deadline, .. } = client;
         let requester = Requester::Client(token, credential);
-        enqueue_query(LeaseQuery::new(requester, id, kind, deadline), core, &mut requests.reads);
+        let query = LeaseQuery::new(requester, id, kind, deadline);
+        if kind == QueryKind::Renewal
+            && let Ok(renewer) = permissions::check(&query, core, &mut requests.tokens)
+        {
+            self.extend_as_leader(&renewer, [id], core);
+        }
+        enqueue_query(query, core, requests);
         Ok(None)
     }
 
@@ -147,17 +163,25 @@ impl Leases {
         requests: &mut PendingRequests,
         actions: &mut Actions,
     ) -> Option<Proposal> {
-        let needed = self.index_needed_by(&query, core);
+        let is_renewal = query.kind == QueryKind::Renewal;
+        let checked = match is_renewal {
+            true => permissions::check(&query, core, &mut requests.tokens),
+            false => Ok(Renewer::Unnamed),
+        };
+        let needed = self.index_needed_by(&query, checked.as_ref().ok(), core);
         if needed > core.state.applied {
             requests.reads.push_confirmed(needed, Read::Lease(query));
             return None;
         }
-        let is_renewal = query.kind == QueryKind::Renewal;
-        if is_renewal && !permits(&query, core, &mut requests.tokens, actions) {
-            return None;
-        }
+        let renewer = match checked {
+            Ok(renewer) => renewer,
+            Err(refused) => {
+                forbid(&query, refused, core, actions);
+                return None;
+            }
+        };
         if !core.consensus.leads() {
-            self.forward_to_leader(query, core, actions);
+            self.forward_to_leader(query, renewer, core, actions);
             return None;
         }
         self.follow_leadership(core);
@@ -168,7 +192,7 @@ impl Leases {
         }
         let id = query.id;
         let Some(lease) = core.state.store.leases().get(id).copied() else {
-            send_answer(&query, None, core, &mut requests.tokens, actions);
+            send_answer(&query, None, &renewer, core, &mut requests.tokens, actions);
             return None;
         };
         if is_renewal {
@@ -180,8 +204,8 @@ impl Leases {
             if lease.remaining.is_some() {
                 let whole = LeaseCheckpoint { id, grant: lease.grant, remaining: None };
                 let request = LeaseRequest::Checkpoint(Checkpoint(vec![whole]));
-                // The renewal would propose an entry that an alarm refuses again and again. Only a
-                // peer's renewal gets here under an alarm, and the peer repeats it.
+                // The renewal would propose an entry that an alarm refuses again and again. Only
+                // an unnamed renewer gets here under an alarm, and its member repeats the renewal.
                 if core.state.cluster.refuses(&Request::Lease(request.clone())).is_some() {
                     return None;
                 }
@@ -190,19 +214,40 @@ impl Leases {
         }
         let remaining = self.lessor.remaining(id, &lease);
         let state = LeaseState { grant: lease.grant, remaining };
-        send_answer(&query, Some(state), core, &mut requests.tokens, actions);
+        send_answer(&query, Some(state), &renewer, core, &mut requests.tokens, actions);
         None
     }
 
-    /// The part of a query's read index that has to be applied before it is answered.
-    fn index_needed_by(&mut self, query: &LeaseQuery, core: &Core) -> LogIndex {
-        let leads = core.consensus.leads() && self.lessor.counts_in(core.consensus.raft.term());
-        let needs_permission = matches!(query.requester, Requester::Stream(..))
-            && core.state.cluster.auth.is_enabled();
-        if query.read_index <= core.state.applied || !leads || needs_permission {
-            return query.read_index;
+    /// The entry that has to be applied before a query is answered or forwarded. `permitted` is its
+    /// renewer, unless the applied state refuses that.
+    fn index_needed_by(
+        &mut self,
+        query: &LeaseQuery,
+        permitted: Option<&Renewer>,
+        core: &Core,
+    ) -> LogIndex {
+        let state = &core.state;
+        let mut index = query.read_index;
+        // A long write has detached only some of its keys from their leases.
+        if query.is_bulk_renewal()
+            && state.store.is_in_long_write()
+            && state.cluster.auth.is_enabled()
+        {
+            index = index.max(state.applied.next());
         }
-        self.lookahead.needed_by(query.id, query.read_index, core)
+        let Some(renewer) = permitted.filter(|_| index > state.applied) else { return index };
+        if !core.consensus.leads() {
+            // The leader judges it again.
+            return LogIndex::ZERO;
+        }
+        if !self.lessor.counts_in(core.consensus.raft.term()) {
+            return index;
+        }
+        let needed = self.lookahead.needed_by(query.id, index, core);
+        match permissions::depends_on_keys(renewer, core) {
+            true => needed.max(self.lookahead.last_attachment(query.id).min(index)),
+            false => needed,
+        }
     }
 
     /// The time that a lease has left, if this member counts it.
@@ -249,13 +294,20 @@ impl Leases {
         }
     }
 
-    fn forward_to_leader(&mut self, query: LeaseQuery, core: &Core, actions: &mut Actions) {
+    fn forward_to_leader(
+        &mut self,
+        query: LeaseQuery,
+        renewer: Renewer,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
         match (&query.requester, core.consensus.raft.leader()) {
             // The peer will repeat its query to the new leader.
             (Requester::Member(..), _) => {}
             (_, Some(leader)) => {
                 let number = self.queries.next_number();
-                self.send_query(leader, number, query, core, actions);
+                send(leader, number, query.message(renewer), core, actions);
+                self.queries.wait(number, query, core.now);
             }
             (_, None) => self.refuse(query, Error::NoLeader, core, actions),
         }
@@ -263,27 +315,23 @@ impl Leases {
 
     /// Repeats unanswered queries, so that no lease expires because of a lost message. A query
     /// keeps its number while a peer leads, so a late answer to the first attempt still counts.
-    pub(crate) fn retry_queries(&mut self, core: &Core, reads: &mut Reads, actions: &mut Actions) {
+    pub(crate) fn retry_queries(
+        &mut self,
+        core: &Core,
+        requests: &mut PendingRequests,
+        actions: &mut Actions,
+    ) {
         let Some(before) = core.now.0.checked_sub(core.config.read_retry_ns) else { return };
         let leader = core.consensus.raft.leader().filter(|leader| *leader != core.config.id);
         for (number, query) in self.queries.take_late(Time(before)) {
-            match leader {
-                Some(leader) => self.send_query(leader, number, query, core, actions),
-                None => enqueue_query(query, core, reads),
+            match leader.zip(forwardable(&query, core, &mut requests.tokens)) {
+                Some((leader, renewer)) => {
+                    send(leader, number, query.message(renewer), core, actions);
+                    self.queries.wait(number, query, core.now);
+                }
+                None => enqueue_query(query, core, requests),
             }
         }
-    }
-
-    fn send_query(
-        &mut self,
-        leader: NodeId,
-        number: u64,
-        query: LeaseQuery,
-        core: &Core,
-        actions: &mut Actions,
-    ) {
-        send(leader, number, query.message(), core, actions);
-        self.queries.wait(number, query, core.now);
     }
 
     pub(crate) fn handle_message(
@@ -295,7 +343,10 @@ impl Leases {
         reads: &mut Reads,
     ) {
         match message {
-            LeaseMessage::Ask { id, renews } => {
+            LeaseMessage::Ask { id, renews, renewer } => {
+                if renews {
+                    self.extend_as_leader(&renewer, [id], core);
+                }
                 let is_full = match renews {
                     true => reads.bulk_renewals() >= MAX_BULK_RENEWALS,
                     false => reads.len() >= core.config.max_waiting_requests,
@@ -306,32 +357,21 @@ impl Leases {
                 let kind =
                     if renews { QueryKind::Renewal } else { QueryKind::TimeLeft { keys: false } };
                 let deadline = core.now.after(core.config.request_timeout_ns);
-                let requester = Requester::Member(from, number);
-                enqueue_query(LeaseQuery::new(requester, id, kind, deadline), core, reads);
+                let requester = Requester::Member(from, number, renewer);
+                reads.push(Read::Lease(LeaseQuery::new(requester, id, kind, deadline)));
             }
-            LeaseMessage::Tell { applied, state } => {
-                if let Some(query) = self.queries.take(number) {
-                    let can_relay = can_relay_at_once(&query, state, core);
-                    let needed = if can_relay { LogIndex::ZERO } else { applied };
-                    reads.push_confirmed(needed, Read::LeaseAnswered(query, state));
+            LeaseMessage::Extend { ids, renewer } => self.extend_as_leader(&renewer, ids, core),
+            LeaseMessage::Tell { applied, state, verdict } => {
+                let Some(mut query) = self.queries.take(number) else { return };
+                if verdict == RenewalVerdict::Refused {
+                    // This member finds the reason, or that the permission has come back.
+                    query.read_index = applied;
+                    return reads.push_confirmed(applied, Read::Lease(query));
                 }
-            }
-        }
-    }
-
-    /// Extends the leases whose renewals time out behind unapplied entries. The holder's next attempt
-    /// waits for later entries than the lease's expiry does, so it would come too late. The applied
-    /// permissions may be stale, but the client is promised nothing.
-    pub(crate) fn extend_for_overdue_renewals(
-        &mut self,
-        core: &Core,
-        requests: &mut PendingRequests,
-    ) {
-        for query in requests.reads.overdue_renewals(core.now) {
-            if let Some(lease) = core.state.store.leases().get(query.id)
-                && check_permission(query, core, &mut requests.tokens).is_ok()
-            {
-                self.lessor.renew(query.id, lease.ttl);
+                query.is_permitted =
+                    verdict == RenewalVerdict::Permitted && can_relay_at_once(&query, state, core);
+                let needed = if query.is_permitted { LogIndex::ZERO } else { applied };
+                reads.push_confirmed(needed, Read::LeaseAnswered(query, state));
             }
         }
     }
@@ -394,24 +434,28 @@ impl Leases {
 
 /// Queues a query among the reads: a leader answers it once a quorum has confirmed its leadership,
 /// and a follower forwards it.
-pub(crate) fn enqueue_query(query: LeaseQuery, core: &Core, reads: &mut Reads) {
-    // A renewal's permission check has to see every entry that was committed before it arrived.
-    let needs_permission = query.kind == QueryKind::Renewal && core.state.cluster.auth.is_enabled();
-    let read = Read::Lease(query);
-    if core.consensus.leads() || needs_permission {
-        reads.push(read);
+pub(crate) fn enqueue_query(query: LeaseQuery, core: &Core, requests: &mut PendingRequests) {
+    if core.consensus.leads() || forwardable(&query, core, &mut requests.tokens).is_none() {
+        requests.reads.push(Read::Lease(query));
     } else {
-        reads.push_confirmed(core.state.applied, read);
+        requests.reads.push_confirmed(core.state.applied, Read::Lease(query));
     }
 }
 
-/// Whether a follower can pass the leader's answer on to a stream without applying anything more. It
-/// has to know the client's token, and the lease's TTL if the lease exists.
+/// The renewer with which a follower can forward a query at once. `None`: it first needs a read index,
+/// to judge the renewal by every entry that was committed before that arrived.
+fn forwardable(query: &LeaseQuery, core: &Core, tokens: &mut Tokens) -> Option<Renewer> {
+    match query.kind {
+        QueryKind::TimeLeft { .. } => Some(Renewer::Unnamed),
+        QueryKind::Renewal => permissions::check(query, core, tokens).ok(),
+    }
+}
+
+/// Whether a follower can pass a permitted renewal's answer on to a stream without applying anything
+/// more. It has to know the lease's TTL if the lease exists.
 fn can_relay_at_once(query: &LeaseQuery, state: Option<LeaseState>, core: &Core) -> bool {
-    let Requester::Stream(_, credential) = &query.requester else { return false };
     let own = core.state.store.leases().get(query.id);
-    core.state.is_caught_up()
-        && issued_at(credential.as_deref()) <= core.state.applied
+    matches!(query.requester, Requester::Stream(..))
         && state.is_none_or(|state| own.is_some_and(|own| own.grant == state.grant))
 }
 
@@ -419,6 +463,7 @@ fn can_relay_at_once(query: &LeaseQuery, state: Option<LeaseState>, core: &Core)
 fn send_answer(
     query: &LeaseQuery,
     state: Option<LeaseState>,
+    renewer: &Renewer,
     core: &Core,
     tokens: &mut Tokens,
     actions: &mut Actions,
@@ -427,13 +472,23 @@ fn send_answer(
         Requester::Client(..) | Requester::Stream(..) => {
             answer_client(query, state, core, tokens, actions)
         }
-        Requester::Member(to, number) => {
+        Requester::Member(to, number, _) => {
             // The peer's client may need a fresh revision, even if this member has not applied it.
             let applied = core.state.applied.max(query.read_index);
-            let message = LeaseMessage::Tell { applied, state };
-            send(to, number, message, core, actions);
+            let verdict = permissions::verdict(renewer, core);
+            send(to, number, LeaseMessage::Tell { applied, state, verdict }, core, actions);
         }
     }
+}
+
+/// Refuses a renewal that the permissions or an alarm forbid.
+fn forbid(query: &LeaseQuery, error: Error, core: &Core, actions: &mut Actions) {
+    let Requester::Member(to, number, _) = query.requester else {
+        return reply(query, Err(error), core, actions);
+    };
+    let applied = core.state.applied;
+    let message = LeaseMessage::Tell { applied, state: None, verdict: RenewalVerdict::Refused };
+    send(to, number, message, core, actions);
 }
 
 /// Replies to a client with the leader's answer. This member has applied what that answer needs.
@@ -444,8 +499,10 @@ pub(crate) fn answer_client(
     tokens: &mut Tokens,
     actions: &mut Actions,
 ) {
-    if !permits(query, core, tokens, actions) {
-        return;
+    if !query.is_permitted
+        && let Err(refused) = permissions::check(query, core, tokens)
+    {
+        return reply(query, Err(refused), core, actions);
     }
     let (id, kind, store) = (query.id, query.kind, &core.state.store);
     let (revision, leases) = (store.revision(), store.leases());
@@ -481,23 +538,6 @@ fn reply(
         // A peer repeats its query.
         Requester::Member(..) => {}
     }
-}
-
-/// Checks a query, and replies with the error if it is refused.
-fn permits(query: &LeaseQuery, core: &Core, tokens: &mut Tokens, actions: &mut Actions) -> bool {
-    let Err(refused) = check_permission(query, core, tokens) else { return true };
-    reply(query, Err(refused), core, actions);
-    false
-}
-
-/// Checks a client's query against the applied state. A peer has checked its own clients.
-fn check_permission(query: &LeaseQuery, core: &Core, tokens: &mut Tokens) -> Result<(), Error> {
-    let (Requester::Client(_, credential) | Requester::Stream(_, credential)) = &query.requester
-    else {
-        return Ok(());
-    };
-    let identity = identify(tokens, credential.as_deref(), core)?;
-    core.state.caught_up()?.check_request(identity.as_ref(), &query.request())
 }
 
 fn send(to: NodeId, query: u64, message: LeaseMessage, core: &Core, actions: &mut Actions) {

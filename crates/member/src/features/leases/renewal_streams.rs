@@ -66,9 +66,13 @@ enum Outcome {
 
 impl RenewalStreams {
     pub(crate) fn handle(&mut self, id: StreamId, request: RenewalRequest, core: &Core) {
-        let RenewalRequest::Renew { credential, leases } = request else {
-            self.streams.remove(&id);
-            return self.turns.retain(|stream| *stream != id);
+        let (credential, leases) = match request {
+            RenewalRequest::Renew { credential, leases } => (credential, leases),
+            RenewalRequest::Extend { .. } => return,
+            RenewalRequest::Close => {
+                self.streams.remove(&id);
+                return self.turns.retain(|stream| *stream != id);
+            }
         };
         let stream = self.streams.entry(id).or_default();
         if stream.has_ended {
@@ -89,6 +93,20 @@ impl RenewalStreams {
     /// Whether a renewal waits, and may begin.
     pub(crate) fn can_begin(&self) -> bool {
         !self.turns.is_empty() && self.active.len() < MAX_ACTIVE
+    }
+
+    /// Whether this many further renewals could begin at once.
+    pub(crate) fn has_room_for(&self, count: usize) -> bool {
+        self.turns.is_empty() && self.active.len() + count <= MAX_ACTIVE
+    }
+
+    /// The client's token, the lease and the deadline of each renewal whose answer has not left.
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = (Option<&str>, LeaseId, Time)> {
+        self.streams.values().flat_map(|stream| {
+            let credential = stream.credential.as_deref();
+            let renewals = stream.renewals.values();
+            renewals.filter_map(move |renewal| Some((credential, renewal.lease?, renewal.deadline)))
+        })
     }
 
     /// Begins the next renewal. The caller hands its result to [`RenewalStreams::settle`].

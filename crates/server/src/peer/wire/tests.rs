@@ -1,6 +1,6 @@
 use super::*;
 use prost::Message as _;
-use quorate_member::{LeaseMessage, LeaseState, StoreMessage};
+use quorate_member::{LeaseMessage, LeaseState, RenewalVerdict, Renewer, StoreMessage};
 use quorate_mvcc::{ChangeId, ChunkId, GrantNumber, LeaseId, Revision, SegmentId, Ttl};
 use quorate_proto::quoratepb as pb;
 use quorate_proto::raftpb::{ConfChangeTransition, ConfChangeType};
@@ -124,11 +124,15 @@ fn lease_messages_arrive_as_they_were_sent() {
     let id = LeaseId::from_wire(-7).expect("not zero");
     let (applied, remaining) = (LogIndex(77), Ttl(5));
     let state = Some(LeaseState { grant: GrantNumber(3), remaining });
+    let user = Renewer::User(quorate_auth::Identity::root(quorate_auth::AuthRevision(9)));
     for message in [
-        LeaseMessage::Ask { id, renews: true },
-        LeaseMessage::Ask { id, renews: false },
-        LeaseMessage::Tell { applied, state },
-        LeaseMessage::Tell { applied, state: None },
+        LeaseMessage::Ask { id, renews: true, renewer: user.clone() },
+        LeaseMessage::Ask { id, renews: true, renewer: Renewer::Anonymous },
+        LeaseMessage::Ask { id, renews: false, renewer: Renewer::Unnamed },
+        LeaseMessage::Extend { ids: vec![id, id], renewer: user },
+        LeaseMessage::Tell { applied, state, verdict: RenewalVerdict::Permitted },
+        LeaseMessage::Tell { applied, state: None, verdict: RenewalVerdict::Undecided },
+        LeaseMessage::Tell { applied, state: None, verdict: RenewalVerdict::Refused },
     ] {
         let (from, to, question) = (NodeId(2), NodeId(3), 1 << 40);
         let message = PeerMessage::Lease { from, to, question, message };

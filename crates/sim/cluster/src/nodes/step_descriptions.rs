@@ -8,8 +8,8 @@ use quorate_engine::NodeId;
 use quorate_history::{Op, OpResult};
 use quorate_member::{
     EntryKind, Error, FirstStartMessage, LeaseMessage, LeaseRequest, LeaseResponse, LogMessage,
-    Member, MembersRequest, PeerMessage, Request, Response, ResponseBody, StoreMessage,
-    StreamRequest, StreamResponse,
+    Member, MembersRequest, PeerMessage, RenewalVerdict, Request, Response, ResponseBody,
+    StoreMessage, StreamRequest, StreamResponse,
 };
 use quorate_mvcc::{LeaseId, WatchNews, WatchRequest};
 use quorate_oracle::mention::{self, About};
@@ -165,7 +165,7 @@ fn of_raft(body: &Body, term: Term) -> Description {
 
 fn of_lease(message: &LeaseMessage) -> Description {
     match message {
-        LeaseMessage::Ask { id, renews: true } => {
+        LeaseMessage::Ask { id, renews: true, .. } => {
             say("renew", &[id], format!("renew lease {}", LeaseId::to_wire(Some(*id))))
         }
         LeaseMessage::Ask { id, .. } => say(
@@ -173,6 +173,12 @@ fn of_lease(message: &LeaseMessage) -> Description {
             &[id],
             format!("how long has lease {}?", LeaseId::to_wire(Some(*id))),
         ),
+        LeaseMessage::Extend { ids, .. } => {
+            say("extend", &[], format!("extend {} leases", ids.len()))
+        }
+        LeaseMessage::Tell { verdict: RenewalVerdict::Refused, .. } => {
+            say("renewal-refused", &[], "the renewal is not permitted")
+        }
         LeaseMessage::Tell { state: Some(state), .. } => {
             say("lease", &[], format!("the lease has {} s", state.remaining.0))
         }

@@ -71,7 +71,9 @@ impl MessageKind {
                 StoreMessage::Hash { .. } => MessageKind::Hash,
             },
             PeerMessage::Lease { message, .. } => match message {
-                LeaseMessage::Ask { .. } => MessageKind::LeaseQuestion,
+                LeaseMessage::Ask { .. } | LeaseMessage::Extend { .. } => {
+                    MessageKind::LeaseQuestion
+                }
                 LeaseMessage::Tell { .. } => MessageKind::LeaseAnswer,
             },
             PeerMessage::Propose { .. } => MessageKind::Propose,

@@ -49,14 +49,18 @@ impl Expiry {
     }
 
     pub(super) fn note_input(&mut self, input: &Input, now: Instant) {
-        if let Input::Request { request: Request::Lease(LeaseRequest::KeepAlive(id)), .. }
-        | Input::Peer(PeerMessage::Lease {
-            message: LeaseMessage::Ask { id, renews: true },
-            ..
-        }) = input
-        {
-            self.renewals.insert(*id, now);
-        }
+        let renewed = match input {
+            Input::Request { request: Request::Lease(LeaseRequest::KeepAlive(id)), .. }
+            | Input::Peer(PeerMessage::Lease {
+                message: LeaseMessage::Ask { id, renews: true, .. },
+                ..
+            }) => std::slice::from_ref(id),
+            Input::Peer(PeerMessage::Lease {
+                message: LeaseMessage::Extend { ids, .. }, ..
+            }) => ids,
+            _ => return,
+        };
+        self.renewals.extend(renewed.iter().map(|id| (*id, now)));
     }
 
     /// A renewal waits until the leader has applied what was committed at its arrival. So a leader

@@ -38,7 +38,7 @@ impl MemberRecord {
                     .request()
             }
             PeerMessage::Ask { term: Term(1..), ref payload, .. } => for_leader(payload),
-            PeerMessage::Lease { message: LeaseMessage::Ask { id, renews }, .. } => {
+            PeerMessage::Lease { message: LeaseMessage::Ask { id, renews, .. }, .. } => {
                 let query = LeaseRequest::TimeToLive { id, keys: false };
                 Some(Request::Lease(if renews { LeaseRequest::KeepAlive(id) } else { query }))
             }

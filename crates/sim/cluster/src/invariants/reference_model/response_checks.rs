@@ -197,11 +197,7 @@ impl AsDocumented {
     fn is_read(&mut self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> bool {
         let kind = Kind::of(&call.request);
         let is_gone = answer == Err(Error::Store(StoreError::LeaseNotFound));
-        let is_judged_early = kind == Kind::LeaseKeepAlive
-            && matches!(answer, Err(Error::Corrupt | Error::Auth(_)))
-            && window(call.applied, by.applied).any(|at| !self.model.state(at).auth.enabled);
-        let may_be_stale = call.route == Route::Serializable
-            || by.shadow.exceptions.allow(Exception::RenewalJudgedLocally, is_judged_early);
+        let may_be_stale = call.route == Route::Serializable;
         let first = if may_be_stale { call.applied } else { call.applied.max(call.acknowledged) };
         let mut states = window(first, by.applied);
         let is_answer = |at| agrees(answer, &self.model.answer(at, &call.request));
@@ -234,14 +230,7 @@ impl AsDocumented {
             other => agrees(answer, &other),
         };
         let mut states = window(first, self.model.last_index());
-        let is_admitted = |at| self.admit(call, at).is_ok();
-        let is_judged_early = || {
-            let mut own_states = window(call.applied, by.applied);
-            own_states.any(|at| !self.model.state(at).auth.enabled && is_admitted(at))
-        };
-        states.clone().any(is_answer)
-            && (states.any(is_admitted)
-                || by.shadow.exceptions.allow(Exception::RenewalJudgedLocally, is_judged_early()))
+        states.clone().any(is_answer) && states.any(|at| self.admit(call, at).is_ok())
     }
 
     /// The hash function is unspecified, but two histories must hash alike only if they are equal.

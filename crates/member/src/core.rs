@@ -58,13 +58,12 @@ impl Core {
         self.state.store.is_ahead_of_disk() && !has_room
     }
 
-    /// Whether the member cannot take or apply writes until the store's queue has done something.
-    pub(crate) fn is_blocked_by_store(&self) -> bool {
+    /// Whether the member refuses writes until the store's queue has done something.
+    pub(crate) fn is_store_backlogged(&self) -> bool {
         let journal = &self.consensus.journal;
         journal.has_separate_queues()
             && journal.is_writing_store()
-            && (self.unwritten_bytes() >= self.config.max_unwritten_bytes
-                || self.state.store.is_in_long_write() && self.is_ahead_of_disk())
+            && self.unwritten_bytes() >= self.config.max_unwritten_bytes
     }
 
     /// The bytes that wait for the disk, not counting the store's write buffer.

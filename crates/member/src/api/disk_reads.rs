@@ -46,9 +46,6 @@ pub enum Reader {
 }
 
 impl Reader {
-    pub(crate) const FIRST_CHUNK: Reader = Reader::Chunk(NodeId(0));
-    pub(crate) const LAST_CHUNK: Reader = Reader::Chunk(NodeId(u64::MAX));
-
     /// Whether clients decide how many such readers there are.
     #[must_use]
     pub fn is_of_clients(self) -> bool {

@@ -51,11 +51,13 @@ struct Deferred {
     client_batches: usize,
     /// What the store's batch in flight changes; `None` if that is unknown.
     writing: Option<Changes>,
+    now: u64,
 }
 
 #[derive(Debug)]
 struct Batch {
     reads: Vec<DiskRead>,
+    asked_at: u64,
     is_under_way: bool,
     /// Whether its reader's last attempt has lacked a read.
     is_awaited: bool,
@@ -106,18 +108,22 @@ impl DiskReads {
 
     /// Whether another attempt would lack the same reads.
     pub(crate) fn is_waiting(&self, reader: Reader) -> bool {
-        let waits = self.with(|all| all.batches.get(&reader).is_some_and(|batch| batch.is_awaited));
-        waits == Some(true)
+        self.awaited_since(reader).is_some()
     }
 
-    /// Whether applying entries, loading a peer's snapshot, or a follower waits for a read.
-    pub(crate) fn is_blocking(&self) -> bool {
-        self.with(|all| all.batches_that_may_block().any(|batch| batch.is_awaited)) == Some(true)
+    /// Sets the time at which the next batches count as asked for.
+    pub(crate) fn set_time(&self, now: u64) {
+        self.with(|all| all.now = now);
     }
 
-    /// Whether such work has reads that are not done, even if it has gone on without them.
-    pub(crate) fn may_block(&self) -> bool {
-        self.with(|all| all.batches_that_may_block().next().is_some()) == Some(true)
+    /// When the batch that a reader waits for was asked for.
+    pub(crate) fn awaited_since(&self, reader: Reader) -> Option<u64> {
+        self.with(|all| all.batches.get(&reader).filter(|it| it.is_awaited).map(|it| it.asked_at))?
+    }
+
+    /// When the oldest batch that is not done was asked for.
+    pub(crate) fn oldest_since(&self) -> Option<u64> {
+        self.with(|all| all.batches.values().map(|batch| batch.asked_at).min())?
     }
 
     /// Lets a reader try again before its reads are done, in case it no longer needs them.
@@ -189,12 +195,6 @@ impl DiskReads {
 }
 
 impl Deferred {
-    fn batches_that_may_block(&self) -> impl Iterator<Item = &Batch> {
-        let own = [Reader::Apply, Reader::Load, Reader::Replace].into_iter();
-        let chunks = self.batches.range(Reader::FIRST_CHUNK..=Reader::LAST_CHUNK);
-        own.filter_map(|reader| self.batches.get(&reader)).chain(chunks.map(|(_, batch)| batch))
-    }
-
     fn wait(&mut self, reader: Reader, mut shelf: Shelf, lacking: BTreeSet<DiskRead>) {
         // These repeat their work from its beginning, and so need all of their results again.
         if !matches!(reader, Reader::Apply | Reader::Watches(_) | Reader::Repair) {
@@ -207,7 +207,13 @@ impl Deferred {
             return;
         }
         let reads = lacking.into_iter().collect();
-        let batch = Batch { reads, is_under_way: false, is_awaited: true, stale: BTreeSet::new() };
+        let batch = Batch {
+            reads,
+            asked_at: self.now,
+            is_under_way: false,
+            is_awaited: true,
+            stale: BTreeSet::new(),
+        };
         self.batches.insert(reader, batch);
         self.queue_of(reader).push_back(reader);
     }

@@ -227,12 +227,12 @@ fn a_reader_that_stops_waiting_blocks_nothing_and_gets_its_result_unless_it_is_a
         let mut it = Fixture::new();
         it.read(Reader::Apply, 0, 1);
         let results = it.execute();
-        assert!(it.reads.is_blocking());
+        assert!(it.reads.is_waiting(Reader::Apply));
         match is_abandoned {
             true => it.reads.abandon(Reader::Apply),
             false => it.reads.stop_waiting(Reader::Apply),
         }
-        assert!(!it.reads.is_blocking());
+        assert!(!it.reads.is_waiting(Reader::Apply));
         it.reads.complete(results);
         assert_eq!(it.read(Reader::Apply, 0, 1).is_none(), is_abandoned);
     }

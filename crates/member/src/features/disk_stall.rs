@@ -1,4 +1,4 @@
-//! Notices that the disk has stopped answering, and has a leader hand over then.
+//! Notices that the disk has stopped answering, and has a leader without progress hand over.
 //!
 //! Such a leader still sends heartbeats, and its followers commit without it, so Raft would keep
 //! it. But it applies nothing, and so expires no lease.
@@ -6,18 +6,20 @@
 //! Slow disks must not cause elections without end. So a leader hands over only to a member that
 //! has written the same entry several times as fast, and a disk that was slow lately gets more time.
 //!
-//! That is about the log. The store's queue and reads may take as long as they like, unless they
-//! block the member. Followers do not report on theirs, so a blocked leader waits for the longest
-//! time that a batch of the log may take, and then hands over anyway.
+//! That is about the log. All else is judged by its symptom, a [standstill](super::standstill).
+//! Followers do not report on theirs, so a leader waits for the longest time that a batch of the log
+//! may take, and then offers its place to each in turn. One that stands still too declines.
 
 use std::collections::VecDeque;
 
+use quorate_mvcc::ChunkId;
 use quorate_raft::{Event, LogIndex, NodeId, ProtocolView};
 
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::DiskQueue;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
+use crate::features::standstill::Standstill;
 
 /// The election timeouts after which a batch counts as stalled, at least and at most.
 const MIN_TIMEOUTS: u64 = 2;
@@ -38,14 +40,13 @@ pub(crate) struct DiskStall {
     /// The duration of the slowest recent batch, and when it completed.
     slowest: (u64, u64),
     is_stalled: bool,
-    /// Since when the member has waited for the store's queue, without any progress of that.
+    /// Since when the store's queue has had its batch.
     store_since: Option<u64>,
-    /// The same for reads. An entry may get by without its read, for example once its client has
-    /// left. That is no progress, since the next one that needs a read waits for the same batch.
-    reads_since: Option<u64>,
-    /// The earliest of these that blocks the member now.
-    blocked_since: Option<u64>,
+    standstill: Standstill,
+    /// Since when the member leads, or since all successors last declined.
     leads_since: Option<u64>,
+    /// When it last gave way for a follower's snapshot.
+    gave_way_at: Option<u64>,
     /// As a leader: its appends that are not durable here, in order.
     appends: VecDeque<Append>,
     /// The handovers that were begun during this stall.
@@ -65,29 +66,37 @@ impl DiskStall {
         self.is_stalled
     }
 
+    /// Whether the member would be no better a leader than one that hands over. Half of the usual
+    /// time is enough, since it may have begun to wait later.
+    pub(crate) fn declines_leadership(&self, core: &Core) -> bool {
+        self.standstill.of_writes(self.now) >= max_wait(core) / 2
+    }
+
     /// Advances the time before a step. A pause or a jump of the clock says nothing about the disk.
     pub(crate) fn advance_clock(&mut self, core: &Core) {
         let gap = core.now.0 - std::mem::replace(&mut self.last_reading, core.now.0);
         self.now += gap.min(core.config.election_timeout_ns);
+        core.disk_reads.set_time(self.now);
     }
 
-    pub(crate) fn batch_completed(&mut self, queue: DiskQueue) {
+    pub(crate) fn batch_completed(&mut self, queue: DiskQueue, core: &Core) {
         if queue == DiskQueue::Store {
             self.store_since = None;
+            self.standstill.note_store_written();
             return;
         }
         let took = self.submitted_at.take().map_or(0, |since| self.now - since);
         if took >= self.slowest_recently() {
             self.slowest = (took, self.now);
         }
-        if self.blocked_since.is_none() {
+        if !self.stands_still(core) {
             self.attempts = 0;
         }
     }
 
-    /// Notes that the disk has done a read that may have blocked the member.
-    pub(crate) fn note_progress(&mut self) {
-        self.reads_since = None;
+    /// Notes a peer's request for a part of a snapshot.
+    pub(crate) fn note_fetch(&mut self, from: NodeId, chunk: &ChunkId) {
+        self.standstill.note_fetch(from, chunk, self.now);
     }
 
     fn slowest_recently(&self) -> u64 {
@@ -96,19 +105,31 @@ impl DiskStall {
     }
 
     fn is_overdue(&self, since: Option<u64>, core: &Core) -> bool {
-        let limit = core.config.election_timeout_ns.saturating_mul(MAX_TIMEOUTS);
-        since.is_some_and(|since| self.now - since >= limit)
+        since.is_some_and(|since| self.now - since >= max_wait(core))
+    }
+
+    fn stands_still(&self, core: &Core) -> bool {
+        self.standstill.of_writes(self.now).max(self.standstill.of_transfers()) >= max_wait(core)
     }
 
     /// Follows the disk and the followers after a step.
-    pub(crate) fn update(&mut self, core: &Core, snapshots: &Snapshots) {
+    pub(crate) fn update(&mut self, core: &Core, snapshots: &Snapshots, is_loading: bool) {
         let timeout = core.config.election_timeout_ns;
         let limit = (2 * self.slowest_recently())
             .clamp(timeout.saturating_mul(MIN_TIMEOUTS), timeout.saturating_mul(MAX_TIMEOUTS));
         self.is_stalled = core.consensus.journal.is_writing_log()
             && self.now - *self.submitted_at.get_or_insert(self.now) >= limit;
-        self.follow_blocks(core, snapshots);
-        self.is_stalled |= self.is_overdue(self.blocked_since, core);
+        if !core.consensus.leads() && self.standstill.of_transfers() >= max_wait(core) {
+            self.gave_way_at = Some(self.now);
+        }
+        self.standstill.update(core, snapshots, is_loading, self.now);
+        let is_writing_store = core.consensus.journal.is_writing_store();
+        self.store_since = is_writing_store.then(|| self.store_since.unwrap_or(self.now));
+        // A stalled member fails its health checks. One that only waits for a peer's repair must not
+        // be restarted for that.
+        self.is_stalled |= self.stands_still(core)
+            && (self.is_overdue(self.store_since, core)
+                || self.is_overdue(core.disk_reads.oldest_since(), core));
         self.leads_since = core.consensus.leads().then(|| self.leads_since.unwrap_or(self.now));
         if !core.consensus.leads() {
             return self.appends.clear();
@@ -127,27 +148,23 @@ impl DiskStall {
         }
     }
 
-    fn follow_blocks(&mut self, core: &Core, snapshots: &Snapshots) {
-        let waits_for_store = core.is_blocked_by_store()
-            || snapshots.is_replacement_blocked(core)
-            || snapshots.is_installation_blocked(core);
-        self.store_since = waits_for_store.then(|| self.store_since.unwrap_or(self.now));
-        let reads = &core.disk_reads;
-        self.reads_since = reads.may_block().then(|| self.reads_since.unwrap_or(self.now));
-        let blocking_reads = self.reads_since.filter(|_| reads.is_blocking());
-        self.blocked_since = self.store_since.into_iter().chain(blocking_reads).min();
+    /// Whether the member has led without progress for too long.
+    fn is_blocked(&self, core: &Core) -> bool {
+        // A transfer may fail for the follower's own fault, and then would under every leader.
+        let may_be_own_fault = self.is_stalled
+            || self.standstill.of_writes(self.now) >= max_wait(core)
+            || self.gave_way_at.is_none_or(|at| self.now - at >= MEMORY_NS);
+        self.stands_still(core) && self.is_overdue(self.leads_since, core) && may_be_own_fault
     }
 
-    /// Begins a handover, if this member leads and only its disk is stalled.
+    /// Begins a handover, if this member leads and another may do better.
     pub(crate) fn hand_over_if_stalled(&mut self, core: &Core, actions: &mut Actions) {
         let view = core.consensus.raft.view();
-        if !self.is_stalled || view.transfer.is_some() {
+        let is_blocked = self.is_blocked(core);
+        if !(self.is_stalled || is_blocked) || view.transfer.is_some() {
             return;
         }
         let mut successors = successors(&view);
-        // If all members are blocked, each leads for a while, and does not hand over at once.
-        let is_blocked =
-            self.is_overdue(self.blocked_since, core) && self.is_overdue(self.leads_since, core);
         successors.retain(|(_, matched)| is_blocked || *matched > view.durable_index);
         if successors.is_empty() {
             return;
@@ -160,12 +177,20 @@ impl DiskStall {
             // A successor may have failed since its last answer, so each attempt takes the next.
             let (to, _) = successors[self.attempts % successors.len()];
             self.attempts += 1;
+            if is_blocked && self.attempts.is_multiple_of(successors.len()) {
+                // A leader takes no entries while it hands over, and a repair may need one.
+                self.leads_since = Some(self.now);
+            }
             actions.push(Action::Step(Event::Transfer { to }));
         } else {
             // The followers may have been slow too, and have recovered since: a new entry shows it.
             actions.push(Action::AddEntry);
         }
     }
+}
+
+fn max_wait(core: &Core) -> u64 {
+    core.config.election_timeout_ns.saturating_mul(MAX_TIMEOUTS)
 }
 
 /// The other voters and their match indexes, ordered by how soon each could take over. One whose

@@ -10,4 +10,5 @@ pub(crate) mod leases;
 pub(crate) mod maintenance;
 pub(crate) mod membership;
 pub(crate) mod snapshots;
+mod standstill;
 pub(crate) mod watches;

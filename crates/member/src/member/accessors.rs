@@ -153,7 +153,7 @@ impl Member {
     }
 
     /// Whether the batch in flight has taken several election timeouts, and far longer than usual.
-    /// The store's own queue, and a deferred read, count only while they block the member.
+    /// The store's own queue, and a deferred read, count only while the member makes no progress.
     #[must_use]
     pub fn is_disk_stalled(&self) -> bool {
         self.disk_stall.is_stalled()

@@ -64,19 +64,13 @@ impl Member {
     fn wake(&mut self, reader: Reader, disk: &dyn Disk) {
         let Member { core, actions, snapshots, maintenance, .. } = self;
         match reader {
-            Reader::Apply => self.disk_stall.note_progress(),
+            Reader::Apply | Reader::Driver(_) => {}
             Reader::Client(token) => self.continue_after_reads(token, disk),
-            Reader::Driver(_) => {}
             Reader::Watches(position) => self.watches.resume(position, core, actions, disk),
-            Reader::Hash | Reader::Merge => actions.continue_work(),
-            Reader::Load | Reader::Replace => {
-                self.disk_stall.note_progress();
+            Reader::Hash | Reader::Merge | Reader::Load | Reader::Replace => {
                 actions.continue_work();
             }
-            Reader::Chunk(to) => {
-                self.disk_stall.note_progress();
-                snapshots.send_requested_chunk(to, core, actions, disk);
-            }
+            Reader::Chunk(to) => snapshots.send_requested_chunk(to, core, actions, disk),
             Reader::Records => maintenance.send_wanted_records(core, actions, disk),
             Reader::Repair => maintenance.repair_damage(core, snapshots, actions, disk),
             Reader::Transfer => snapshots.resume_fetching(core, actions, disk),

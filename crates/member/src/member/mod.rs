@@ -21,7 +21,7 @@ mod transient_states;
 use std::collections::VecDeque;
 
 use quorate_mvcc::{Store, Watches};
-use quorate_raft::{Event, LogIndex, NodeId, Raft, TimerKind};
+use quorate_raft::{Body, Event, LogIndex, NodeId, Raft, TimerKind};
 use quorate_vfs::Disk;
 
 use crate::action_queue::{Action, Actions};
@@ -224,7 +224,7 @@ impl Member {
             }
             Input::Timer(timer) => self.handle_timer(timer, disk),
             Input::Disk { batch, result: Ok(()) } => {
-                self.disk_stall.batch_completed(self.queue_of(batch));
+                self.disk_stall.batch_completed(self.queue_of(batch), &self.core);
                 self.handle_durable(batch, disk);
             }
             Input::Disk { result: Err(error), .. } => {
@@ -274,9 +274,14 @@ impl Member {
     }
 
     /// Whether the member takes a peer's message, or treats it as lost. A leader goes on sending to
-    /// a follower whose disk hangs, whose memory would fill up.
+    /// a follower whose disk hangs, whose memory would fill up. And a member that makes no progress
+    /// ignores a handover, which would cost an election and help nobody.
     #[must_use]
     pub fn has_room_for(&self, message: &PeerMessage) -> bool {
+        if matches!(message, PeerMessage::Raft { message, .. } if message.body == Body::TimeoutNow)
+        {
+            return !self.disk_stall.declines_leadership(&self.core);
+        }
         !self.disk_stall.is_stalled()
             || !matches!(message, PeerMessage::Raft { payloads, .. } if !payloads.is_empty())
             || self.backlog_bytes() < self.core.config.max_unwritten_bytes
@@ -364,6 +369,7 @@ impl Member {
         let (core, actions) = (&mut self.core, &mut self.actions);
         match message {
             StoreMessage::Fetch { index, chunk } => {
+                self.disk_stall.note_fetch(from, &chunk);
                 self.snapshots.send_chunk(from, (index, chunk), core, actions, disk);
             }
             StoreMessage::Chunk { index, chunk, data } => {
@@ -523,7 +529,8 @@ impl Member {
             self.housekeeping = true;
             self.outputs.push_back(Output::SetTimer(Timer::Housekeeping));
         }
-        self.disk_stall.update(&self.core, &self.snapshots);
+        let is_loading = self.snapshot_loader.is_advancing(&self.core);
+        self.disk_stall.update(&self.core, &self.snapshots, is_loading);
         self.admission.update(&self.core);
         self.requests.token_freshness.update(&self.core);
     }

@@ -316,7 +316,7 @@ fn a_disk_that_reads_for_the_transfer_of_a_snapshot_is_not_stalled() {
     let mut group = deferring(cold_with_snapshots);
     group.members[2].separate_disk_queues();
     group.members[2].defer_reads();
-    // An entry waits for a read that hangs, at the follower and later at the leader too.
+    // An entry waits for a read that hangs, at the follower.
     let touch = || {
         Request::Put(PutRequest { key: "a".into(), ignore_value: true, ..PutRequest::default() })
     };
@@ -327,7 +327,6 @@ fn a_disk_that_reads_for_the_transfer_of_a_snapshot_is_not_stalled() {
         group.ask(0, put("a", "down"));
         group.settle_without(&[NodeId(3)]);
     }
-    group.ask(0, touch());
     group.beat(0);
 
     let mut unseen = vec![Reader::Chunk(NodeId(3)), Reader::Load];

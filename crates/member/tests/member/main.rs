@@ -37,6 +37,7 @@ mod restore_from_backup;
 mod scrubbing;
 mod slow_store;
 mod snapshots;
+mod standstills;
 mod timers_on_demand;
 mod unrepairable_store;
 mod waiting_for_reads;

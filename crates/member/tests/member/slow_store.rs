@@ -143,7 +143,8 @@ fn a_follower_that_waits_for_a_chunk_blocks_its_leader_beside_a_read_that_nobody
     group.beat(0);
     let read = group.members[0].poll_reads().expect("the follower needs a snapshot");
     assert_eq!(read.reader, Reader::Chunk(NodeId(3)));
-    assert!(group.members[0].is_disk_stalled());
+    assert!(!is_stalled_after(&mut group, 7));
+    assert!(is_stalled_after(&mut group, 1));
 }
 
 #[test]

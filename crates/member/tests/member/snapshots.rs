@@ -182,7 +182,7 @@ fn a_follower_fetches_a_snapshot_no_faster_than_its_disk_writes_it() {
 
 /// Lets the leader send a snapshot to its last follower, and holds back that follower's request for
 /// the first chunk. Returns the snapshot's index and that chunk.
-fn begin_transfer(group: &mut Group) -> (LogIndex, ChunkId) {
+pub(super) fn begin_transfer(group: &mut Group) -> (LogIndex, ChunkId) {
     group.power_loss(2);
     write_without(group, 2);
     group.fire(0, Timer::Heartbeat);
@@ -202,7 +202,7 @@ fn begin_transfer(group: &mut Group) -> (LogIndex, ChunkId) {
 }
 
 /// The last follower's request to the leader.
-fn fetch(index: LogIndex, chunk: ChunkId) -> PeerMessage {
+pub(super) fn fetch(index: LogIndex, chunk: ChunkId) -> PeerMessage {
     let message = StoreMessage::Fetch { index, chunk };
     PeerMessage::Store { from: NodeId(3), to: NodeId(1), message }
 }

@@ -20,6 +20,12 @@ pub(crate) struct SnapshotLoader {
 }
 
 impl SnapshotLoader {
+    /// Whether loading waits for nothing but its next step.
+    pub(crate) fn is_advancing(&self, core: &Core) -> bool {
+        let reads = &core.disk_reads;
+        self.is_paused && !reads.is_waiting(Reader::Load) && !reads.is_waiting(Reader::Replace)
+    }
+
     /// Loads a durable snapshot for one step. Returns whether it has replaced the store.
     pub(crate) fn step(
         &mut self,

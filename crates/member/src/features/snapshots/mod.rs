@@ -57,8 +57,6 @@ pub(crate) struct Snapshots {
     /// A new snapshot is due at once: a member needs a newer one, or the last ones keep dead or
     /// damaged files.
     needs_new: bool,
-    /// A peer has found a snapshot damaged, and no new one is begun yet.
-    is_refused: bool,
     offer_requests: OfferRequests,
     /// How often a peer's snapshot replaced a store that could not be repaired.
     pub(crate) fetched: u64,
@@ -89,13 +87,6 @@ impl Snapshots {
         self.being_written.is_some() || self.being_installed.is_some()
     }
 
-    /// Whether a peer's snapshot, without which the member applies nothing, waits for the store's
-    /// queue.
-    pub(crate) fn is_installation_blocked(&self, core: &Core) -> bool {
-        let is_fetched = self.being_written.as_ref().is_some_and(|it| it.is_fetched);
-        (is_fetched || self.being_installed.is_some()) && core.consensus.journal.is_writing_store()
-    }
-
     /// Takes a snapshot if enough was applied since the last one.
     pub(crate) fn take_if_due(&mut self, core: &mut Core, actions: &mut Actions) {
         let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);
@@ -122,7 +113,6 @@ impl Snapshots {
     /// Takes a snapshot of the applied state.
     pub(crate) fn take(&mut self, core: &mut Core) {
         self.needs_new = false;
-        self.is_refused = false;
         let (raft, index) = (&core.consensus.raft, core.state.applied);
         let term = raft.log().term(index).expect("the log has the last applied entry");
         let (_, configuration) = raft.membership().at(index);

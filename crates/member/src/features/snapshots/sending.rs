@@ -65,9 +65,9 @@ impl Snapshots {
         data
     }
 
-    /// Whether a peer waits for a new snapshot, which waits for the store's queue.
-    pub(crate) fn is_replacement_blocked(&self, core: &Core) -> bool {
-        self.is_refused && core.consensus.journal.is_writing_store()
+    /// Whether a peer has asked for a chunk that is not read yet.
+    pub(crate) fn owes_chunk(&self, to: NodeId) -> bool {
+        self.outgoing.iter().any(|outgoing| outgoing.to == to && outgoing.requested.is_some())
     }
 
     /// Registers a snapshot that this member offers.
@@ -119,7 +119,6 @@ impl Snapshots {
             // The store repairs only the segments that it uses, and this one may have been merged
             // away. A new snapshot names the current segments.
             self.needs_new = true;
-            self.is_refused = true;
             self.outgoing.retain(|outgoing| outgoing.to != to);
             actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
             return;

@@ -239,7 +239,8 @@ impl Elections {
         }
         let Some(to) = view.transfer else { return };
         // No client has asked for a transfer that begins at a timer.
-        if self.transfer.is_none() && timer == Some(Timer::Heartbeat) {
+        let lacks_progress = !clock.is_early(Promise::GiveWay, messages.owing_since);
+        if self.transfer.is_none() && timer == Some(Timer::Heartbeat) && !lacks_progress {
             clock.check_not_early(Promise::HandOver, messages.writing_since);
         }
         let (_, since, was_ready) = self.transfer.get_or_insert((to, clock.now, false));

@@ -17,6 +17,8 @@ pub(super) struct Messages {
     pub(super) is_writing: bool,
     /// Since when the member has waited for anything of its disk.
     pub(super) writing_since: Instant,
+    /// Since when it has applied none of the committed entries, or has been sending a snapshot.
+    pub(super) owing_since: Instant,
     expected: Vec<Summary>,
     /// The messages of this step.
     sent: Vec<Summary>,

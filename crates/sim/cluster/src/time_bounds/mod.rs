@@ -11,6 +11,7 @@ mod disk_waits;
 mod elections;
 mod expected_messages;
 mod lease_expiry_and_compaction;
+mod owed_work;
 mod replication;
 mod requests;
 #[cfg(test)]
@@ -36,6 +37,7 @@ pub(crate) struct Monitor {
     requests: requests::Requests,
     expiry: lease_expiry_and_compaction::Expiry,
     watches: watches::Watches,
+    owed: owed_work::OwedWork,
     /// The timer with which the step began.
     timer: Option<Timer>,
     last_maintenance: Instant,
@@ -60,6 +62,7 @@ impl Monitor {
             requests: requests::Requests::default(),
             expiry: lease_expiry_and_compaction::Expiry::default(),
             watches: watches::Watches::default(),
+            owed: owed_work::OwedWork::default(),
             timer: None,
             last_maintenance: Instant::default(),
             watches_read_at: Instant::default(),
@@ -92,6 +95,7 @@ impl Monitor {
         let now = self.clock.now;
         self.disk.note_input(input);
         self.messages.writing_since = self.disk.since(now);
+        self.messages.owing_since = self.owed.since(input, now);
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
             self.elections.note_message(message, member, &self.clock, &mut self.messages);
             self.replication.note_message(message, member, &mut self.messages);
@@ -156,6 +160,7 @@ impl Monitor {
             self.blocked_at = clock.now;
         }
         clock.check_not_late(Promise::Maintenance, self.last_maintenance);
+        self.owed.note_step(member, clock.now);
         self.elections.check(member, timer, clock, messages);
         self.replication.check(member, timer, self.blocked_at, clock, messages);
         self.expiry.check_revocations(member, clock);

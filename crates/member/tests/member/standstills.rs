@@ -1,0 +1,139 @@
+//! A leader that makes no progress hands over, whatever the cause, if another member does better.
+
+use quorate_member::{PeerMessage, Reader, Request, Timer};
+use quorate_mvcc::{ChunkId, DeleteRangeRequest, PutRequest};
+use quorate_raft::{NodeId, Role};
+
+use super::cluster_harness::{Group, SECOND};
+use super::repair_from_peer::keep_value;
+use super::slow_store::{cold, defer, finish_reads, stored};
+use super::snapshots::{begin_transfer, fetch, led, often, write_without};
+
+/// Lets an election timeout pass for all members, and returns the first one's role. Only Raft's
+/// messages arrive, and the third member's only if it `is_heard`.
+fn pass(group: &mut Group, is_heard: bool) -> Role {
+    group.now.0 += SECOND;
+    (0..3).for_each(|index| group.fire(index, Timer::Heartbeat));
+    loop {
+        group.messages.retain(|it| {
+            matches!(it, PeerMessage::Raft { .. }) && (is_heard || it.to() != NodeId(3))
+        });
+        if !group.sync_or_deliver() {
+            return group.members[0].view().role;
+        }
+    }
+}
+
+/// The election timeouts after which the first member has handed over, if it does within 30.
+fn handover_time(group: &mut Group, mut each: impl FnMut(&mut Group)) -> Option<u64> {
+    (1..=30).find(|_| {
+        each(group);
+        pass(group, false) != Role::Leader
+    })
+}
+
+#[test]
+fn a_leader_that_damage_blocks_hands_over_and_does_not_blame_its_disk() {
+    let mut group = stored(cold);
+    group.rot(0, &[".data"]);
+    group.ask(0, keep_value("a"));
+    pass(&mut group, true);
+    assert_eq!(handover_time(&mut group, |_| {}), Some(8));
+    assert!(group.members[0].applied() < group.members[1].applied());
+    assert!(!group.members[0].is_disk_stalled());
+}
+
+#[test]
+fn reading_a_damaged_record_again_and_again_is_no_progress() {
+    let mut group = stored(cold);
+    group.rot(0, &[".data"]);
+    defer(&mut group, 0);
+    group.ask(0, keep_value("a"));
+    pass(&mut group, true);
+    let time = handover_time(&mut group, |group| {
+        group.fire(0, Timer::Upkeep);
+        group.messages.retain(|it| matches!(it, PeerMessage::Raft { .. }));
+        finish_reads(group, 0, |reader| reader == Reader::Apply);
+    });
+    assert_eq!(time, Some(8));
+}
+
+#[test]
+fn members_that_all_stand_still_hold_no_election_until_one_goes_on() {
+    let mut group = stored(cold);
+    (0..3).for_each(|index| defer(&mut group, index));
+    group.ask(0, keep_value("a"));
+    let term = group.members[0].view().term;
+    let pass_with_checks = |group: &mut Group| {
+        pass(group, true);
+        if group.members[0].view().role == Role::Leader {
+            // This ends a handover that has failed.
+            group.fire(0, Timer::Election);
+        }
+    };
+    (0..40).for_each(|_| pass_with_checks(&mut group));
+    assert!(group.members.iter().all(|it| it.view().term == term && it.is_disk_stalled()));
+    finish_reads(&mut group, 2, |_| true);
+    (0..12).for_each(|_| pass_with_checks(&mut group));
+    assert_eq!(group.members[2].view().role, Role::Leader);
+}
+
+#[test]
+fn a_leader_stays_while_a_long_write_advances() {
+    let mut group = led(3);
+    let key = |number: u32| format!("{number:04}").into();
+    let put = |number| Request::Put(PutRequest { key: key(number), ..PutRequest::default() });
+    group.write((0..200).map(put));
+    group.members[0].set_step_limit(1);
+    let all = DeleteRangeRequest { key: key(0), range_end: key(200), prev_kv: false };
+    group.ask(0, Request::DeleteRange(all));
+    assert_eq!(handover_time(&mut group, |group| group.fire(0, Timer::Compaction)), None);
+    assert!(group.members[0].store().is_in_long_write());
+}
+
+#[test]
+fn reads_for_a_follower_do_not_hide_that_an_entry_waits() {
+    let mut group = stored(|config| {
+        cold(config);
+        often(config);
+    });
+    let (index, chunk) = begin_transfer(&mut group);
+    defer(&mut group, 0);
+    group.ask(0, keep_value("a"));
+    pass(&mut group, false);
+    let mut offsets = 1..;
+    let time = handover_time(&mut group, |group| {
+        group.deliver(fetch(index, ChunkId { offset: offsets.next().unwrap(), len: 1, ..chunk }));
+        while let Some(batch) = group.members[0].poll_reads() {
+            if batch.reader != Reader::Apply {
+                let results = batch.execute(&group.disks[0]);
+                group.members[0].handle_reads(group.now, results, &group.disks[0]);
+            }
+        }
+    });
+    assert_eq!(time, Some(8));
+}
+
+#[test]
+fn a_leader_stays_while_its_follower_advances_or_asks_for_nothing() {
+    let mut group = led(3);
+    let (index, chunk) = begin_transfer(&mut group);
+    let mut offsets = 1..;
+    let advance = |group: &mut Group| {
+        group.deliver(fetch(index, ChunkId { offset: offsets.next().unwrap(), len: 1, ..chunk }));
+    };
+    assert_eq!(handover_time(&mut group, advance), None);
+    assert_eq!(handover_time(&mut group, |_| {}), None);
+}
+
+#[test]
+fn a_leader_with_a_sound_disk_gives_way_only_once_for_a_follower_that_gets_no_further() {
+    let mut group = led(3);
+    let (index, chunk) = begin_transfer(&mut group);
+    let repeat = |group: &mut Group| group.deliver(fetch(index, chunk));
+    assert!(handover_time(&mut group, repeat).is_some_and(|time| (8..=10).contains(&time)));
+    group.ask(1, Request::TransferLeadership(NodeId(1)));
+    assert_eq!(pass(&mut group, false), Role::Leader);
+    write_without(&mut group, 2);
+    assert_eq!(handover_time(&mut group, repeat), None);
+}

@@ -18,6 +18,7 @@
 //! | `codec` | conversions to and from etcd's protobuf messages |
 //! | `consensus` | Raft, its log on the way to the disk, the queue of committed entries |
 //! | `state` | the applied state: store, alarms, members, permissions; its gate |
+//! | `peers` | who counts as a member's peer |
 //! | `disk_reads` | the reads that a step does not wait for, and their results |
 //! | `core`, `action_queue` | the state that features share, and the actions that they request |
 //! | `requests` | pending requests: proposals, reads, scans, lease queries |
@@ -39,6 +40,7 @@ mod disk_reads;
 mod features;
 pub mod layout;
 mod member;
+mod peers;
 pub mod recipes;
 mod recovery;
 mod requests;

@@ -251,6 +251,19 @@ impl Contents {
         before.chain(&self.replay.entries)
     }
 
+    /// The index up to which those [entries](Contents::entries) are known to be committed.
+    #[must_use]
+    pub fn committed(&self) -> u64 {
+        let HardState { term, commit, .. } = self.replay.hard_state;
+        let Some(before) = &self.before else { return commit };
+        if self.replay.entries.iter().any(|entry| entry.index <= commit) {
+            return commit;
+        }
+        // The lost part may have replaced an entry before it, but not one of the last term.
+        let kept = before.entries.iter().filter(|it| it.term == term && it.index <= commit);
+        kept.map(|entry| entry.index).fold(before.hard_state.commit, u64::max)
+    }
+
     /// The parts of the log that were durable and cannot be read any more, in the order of the
     /// log. A torn tail is no damage.
     #[must_use]

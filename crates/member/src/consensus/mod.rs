@@ -11,14 +11,14 @@ use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorate_raft::{
-    Body, Configuration, EntryRange, HardState, IoId, LogIndex, Message, NodeId, Raft, Role,
-    Snapshot, Term,
+    Body, EntryRange, HardState, IoId, LogIndex, Message, NodeId, Raft, Role, Snapshot, Term,
 };
 
 use crate::api::inputs_and_outputs::PeerMessage;
 use crate::consensus::apply_queue::ApplyQueue;
 use crate::consensus::log_journal::{Entry, EntryKind, Journal};
 use crate::consensus::read_lease::ReadLease;
+use crate::peers;
 
 /// If more messages wait for a disk that hangs, the oldest count as lost.
 const MAX_HELD_MESSAGES: usize = 1 << 16;
@@ -61,12 +61,12 @@ impl Consensus {
         members
     }
 
-    /// The peers that a repair can ask. One counts until its removal is committed: it may have the
-    /// only copy of a record without which the others cannot commit that removal.
+    /// The [peers](crate::peers) that a repair can ask.
     pub(crate) fn repair_peers(&self) -> BTreeSet<NodeId> {
         let view = self.raft.view();
-        let members = view.membership.since(view.commit).flat_map(Configuration::members);
-        members.filter(|member| *member != view.id).collect()
+        let mut members = peers::members_in(&view);
+        members.remove(&view.id);
+        members
     }
 
     /// Writes entries to the log. `payloads` are those of the entries from `first` on.

@@ -57,6 +57,7 @@ use crate::features::membership::strict_reconfiguration::FollowerHealth;
 use crate::features::snapshots::load_received::SnapshotLoader;
 use crate::features::snapshots::{Offer, Snapshots};
 use crate::features::watches::WatchStreams;
+use crate::peers::is_alone_unrecorded;
 use crate::requests::PendingRequests;
 use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
@@ -514,6 +515,9 @@ impl Member {
         self.watches.finish(&self.core, &mut self.requests.tokens, &mut self.actions);
         self.carry_out_actions();
         self.snapshots.take_if_due(&mut self.core, &mut self.actions);
+        if self.core.consensus.leads() && is_alone_unrecorded(&self.core.consensus.raft.view()) {
+            self.actions.push(Action::AddEntry);
+        }
         self.carry_out_actions();
         let Core { consensus, state, disk_reads, .. } = &mut self.core;
         if !consensus.raft.view().abstains {

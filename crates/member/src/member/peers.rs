@@ -22,6 +22,12 @@ impl Member {
         &self.admission
     }
 
+    /// Whether there is another member that a repair can ask.
+    #[must_use]
+    pub fn has_peers(&self) -> bool {
+        !self.core.consensus.repair_peers().is_empty()
+    }
+
     /// The members of the applied configuration.
     #[must_use]
     pub fn members(&self) -> Vec<KnownMember> {

@@ -1,8 +1,8 @@
 //! Finds out from a member's files, which may be damaged, whether it has peers to repair them from.
 //!
 //! It goes by the newest snapshot that the log names or whose file is intact, or else by the
-//! founders, and then applies the later changes in the log. The outgoing voters of a joint group
-//! are peers.
+//! founders, and then applies the later changes in the log. [`peers`] says who counts among the
+//! members of these groups.
 //!
 //! # Limits
 //! In a cluster that grew from one member, that member does not start if it has lost all its
@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::raftpb;
-use quorate_raft::{Change, Configuration, MembershipChange, NodeId};
+use quorate_raft::{Change, Configuration, LogIndex, MembershipChange, NodeId};
 use quorate_vfs::Disk;
 use quorate_wal::{Contents, snap};
 
@@ -19,6 +19,7 @@ use super::error::RecoveryError;
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::layout::Layout;
+use crate::peers;
 
 /// Whether a member has peers, according to its files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +56,17 @@ pub(super) fn is_alone(
     contents: &Contents,
 ) -> bool {
     Peers::of(config, last, contents) == Peers::Absent
+}
+
+/// Whether the member is alone, or will be once its log is committed. The disk may lack the commit
+/// index that says so, and then no peer answers. So such a member helps itself where it can.
+pub(super) fn may_be_alone(
+    config: &Config,
+    last: Option<(u64, raftpb::ConfState)>,
+    contents: &Contents,
+) -> bool {
+    knows_founders(config, last.is_some(), contents)
+        && groups(config, last, contents).last().is_some_and(|(_, group)| *group == [config.id])
 }
 
 /// The index and configuration of the newest snapshot that the log records or that has an intact
@@ -104,13 +116,21 @@ pub(super) fn members_to_note(
     noted
 }
 
-/// The [`base_members`], with the changes of all later intact entries applied. A voter that a joint
-/// configuration removes stays a member until that configuration ends.
 fn known_members(
     config: &Config,
     last: Option<(u64, raftpb::ConfState)>,
     contents: &Contents,
 ) -> BTreeSet<NodeId> {
+    peers::members_among(groups(config, last, contents), LogIndex(contents.committed()))
+}
+
+/// The [`base_members`], and the members after each later change that is intact. A voter that a
+/// joint configuration removes stays a member until that configuration ends.
+fn groups(
+    config: &Config,
+    last: Option<(u64, raftpb::ConfState)>,
+    contents: &Contents,
+) -> Vec<(LogIndex, Vec<NodeId>)> {
     // Lost entries can make Raft reject a later change, so this only tells the outgoing voters.
     let mut group = match &last {
         Some((1.., state)) => conf_change::from_conf_state(state.clone()),
@@ -118,6 +138,7 @@ fn known_members(
     };
     let newest = last.as_ref().map_or(0, |(index, _)| *index);
     let mut members = BTreeSet::from_iter(base_members(config, last.as_ref()));
+    let mut groups = vec![(LogIndex(newest), Vec::from_iter(members.clone()))];
     for entry in contents.entries().filter(|entry| entry.index > newest) {
         if entry.r#type != raftpb::EntryType::EntryConfChangeV2 as i32 {
             continue;
@@ -136,9 +157,10 @@ fn known_members(
                 Change::Remove(id) => members.remove(&id),
             };
         }
+        let all = &members | &BTreeSet::from_iter(group.outgoing.iter().copied());
+        groups.push((LogIndex(entry.index), Vec::from_iter(all)));
     }
-    members.extend(group.outgoing);
-    members
+    groups
 }
 
 /// The [members of the last snapshot](last_members), or else the configured founders.

@@ -21,7 +21,7 @@ use quorate_wal::{
 };
 
 use super::error::{NothingLeft, RecoveryError};
-use super::known_peers::{is_alone, last_members, members_to_note};
+use super::known_peers::{is_alone, last_members, may_be_alone, members_to_note};
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::consensus::log_journal::StoredSnapshot;
@@ -55,7 +55,7 @@ impl Plan {
         if kept == 0 || has_older && contents.damage().is_empty() {
             return Ok(false);
         }
-        Ok(is_alone(config, last_members(disk, contents, layout)?, contents))
+        Ok(may_be_alone(config, last_members(disk, contents, layout)?, contents))
     }
 }
 
@@ -158,8 +158,8 @@ pub(super) fn read_log(disk: &dyn Disk, layout: &Layout) -> Result<Contents, Wal
     })
 }
 
-/// Reads a damaged log again with flipped bits corrected, if the member has no peer to repair it
-/// from.
+/// Reads a damaged log again with flipped bits corrected, if the member may have no peer to repair
+/// it from.
 pub(super) fn correct_if_alone(
     config: &Config,
     disk: &dyn Disk,
@@ -170,12 +170,12 @@ pub(super) fn correct_if_alone(
         return Ok(contents);
     }
     let last = last_members(disk, &contents, layout)?;
-    if is_alone(config, last, &contents) {
+    if may_be_alone(config, last, &contents) {
         return Ok(Wal::read_alone(disk, &layout.wal)?);
     }
     // The damage may hide the very entry that says that the member is alone.
     let Ok(corrected) = Wal::read_alone(disk, &layout.wal) else { return Ok(contents) };
-    let is_alone = is_alone(config, last_members(disk, &corrected, layout)?, &corrected);
+    let is_alone = may_be_alone(config, last_members(disk, &corrected, layout)?, &corrected);
     Ok(if is_alone { corrected } else { contents })
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_mvcc::Revision;
 use quorate_raft::{Change, LogIndex, MembershipChange, NodeId, Role, Transition};
-use quorate_vfs::{CutOff, Disk, DiskPath, MemDisk, ReadDisk};
+use quorate_vfs::{CutOff, Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::WalError;
 use quorate_wal::inspect::{self, ItemKind};
 
@@ -266,6 +266,18 @@ fn an_outgoing_voter_is_no_peer_after_the_joint_configuration() {
         let refusal = Member::start(group.next_life(0), &mut group.disks[0], group.now).err();
         assert!(matches!(refusal, Some(RecoveryError::NothingLeft(_))), "{refusal:?}");
     }
+}
+
+#[test]
+fn a_peer_counts_at_a_start_until_its_removal_is_committed() {
+    let mut group = shrinking(true);
+    group.ask(0, Request::ChangeMembers(MembershipChange::leave()));
+    // The power fails as soon as the entry is on the disk.
+    let (_, operations) = group.batches[0].pop_front().expect("the entry is written");
+    DiskOp::execute_all(&operations, &mut group.disks[0]).expect("the disk works");
+    damage_snapshots(&mut group.disks[0]);
+    assert!(group.power_loss(0).started_over.is_some());
+    assert_eq!(group.power_loss(0).started_over, None);
 }
 
 #[test]

@@ -359,10 +359,9 @@ fn places(count: u64) -> String {
 }
 
 fn repair_source(member: &Member) -> &'static str {
-    let view = member.view();
-    if view.membership.since(view.commit).all(|group| group.members() == [view.id]) {
-        "searches the log and the older snapshot for a copy"
-    } else {
+    if member.has_peers() {
         "requests a copy from the other members"
+    } else {
+        "searches the log and the older snapshot for a copy"
     }
 }

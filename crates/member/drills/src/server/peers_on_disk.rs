@@ -30,6 +30,8 @@ struct History(Vec<(raftpb::Entry, Configuration)>);
 struct Remains {
     /// The log goes on after this entry, whose snapshot is lost.
     base: u64,
+    /// The log's commit index.
+    commit: u64,
     /// Whether the log has the members of that snapshot.
     has_note: bool,
     /// A snapshot of which the log does not know.
@@ -54,6 +56,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
                 .filter(|it| *it <= last && drill.one_in(3)),
             // They tell the members only if no later change is lost.
             has_founders: base == 1 && drill.one_in(2),
+            commit: drill.pick(&[base, base.max(last - 1), last, last]),
         };
         drill.note(|| format!("a member starts from {remains:?}"));
         history.check(&remains)?;
@@ -95,7 +98,10 @@ impl History {
 
     fn check(&self, remains: &Remains) -> Checked {
         let mut disk = self.write(remains).expect("the disk works");
-        let is_alone = self.at(self.0.len() as u64).configuration.members() == [OWN];
+        // A snapshot is committed, and a removal counts only once it is.
+        let committed = remains.commit.max(remains.file.unwrap_or(1));
+        let is_alone =
+            self.0[committed as usize - 1..].iter().all(|(_, group)| group.members() == [OWN]);
         let files_tell = remains.base == 0 || remains.has_note || remains.file.is_some();
         let truth = if is_alone { Peers::Absent } else { Peers::Present };
         let expected = if files_tell { truth } else { Peers::Unknown };
@@ -134,7 +140,7 @@ impl History {
                 conf_state: members,
             });
         }
-        let hard_state = raftpb::HardState { term: 1, vote: 0, commit: remains.base };
+        let hard_state = raftpb::HardState { term: 1, vote: 0, commit: remains.commit };
         log.append(Some(hard_state), self.0[remains.base as usize..].iter().map(|it| &it.0));
         DiskOp::execute_all(&log.take_ops(), &mut disk)?;
         if let Some(index) = remains.file {

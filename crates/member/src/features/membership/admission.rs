@@ -6,9 +6,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_raft::{Configuration, LogIndex, NodeId, Term};
+use quorate_raft::{LogIndex, NodeId, Term};
 
 use crate::core::Core;
+use crate::peers;
 
 /// What a member does with a peer's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +75,7 @@ impl Admission {
         if std::mem::replace(&mut self.derived_from, entries) == entries {
             return;
         }
-        self.members = membership.since(view.commit).flat_map(Configuration::members).collect();
+        self.members = peers::members_in(&view);
         // A member that has lost its log knows no configuration, which proves no removal.
         if !committed.is_empty() {
             let first = view.snapshot.index;

@@ -197,7 +197,7 @@ impl LeaseTimes {
         if !step.before.leads || !step.after.leads {
             return Ok(());
         }
-        for index in (step.before.last.0 + 1..=step.after.last.0).map(LogIndex) {
+        for index in step.appended() {
             match step.member.entry(index).and_then(|entry| entry.request()) {
                 Some(Request::Lease(LeaseRequest::Revoke(expiry))) if expiry.grant.is_some() => {
                     self.in_flight.insert(expiry.id, index);

@@ -3,7 +3,7 @@
 use quorate_member::{
     Activity, Config, Error, Input, Member, Output, PeerMessage, RequestToken, Response,
 };
-use quorate_raft::{Configuration, LogIndex, NodeId, Term};
+use quorate_raft::{Configuration, Log, LogIndex, NodeId, Term};
 
 use super::{Cluster, Record};
 
@@ -39,6 +39,11 @@ impl<'a, Facts> Step<'a, Facts> {
             config: &cluster.nodes[record.node].config,
             facts,
         }
+    }
+
+    /// The entries by which the step has made the log grow.
+    pub(crate) fn appended(&self) -> impl Iterator<Item = LogIndex> {
+        entries_after(self.before.last, self.member.view().log)
     }
 
     pub(crate) fn received(&self) -> Option<&PeerMessage> {
@@ -109,5 +114,26 @@ impl State {
             waiting: member.waiting(),
             activity: member.activity(),
         }
+    }
+}
+
+/// A snapshot takes the end of a log beyond any number of indexes that a loop could visit.
+fn entries_after(index: LogIndex, log: &Log) -> impl Iterator<Item = LogIndex> + use<> {
+    (index.max(log.base()).0 + 1..=log.last_index().0).map(LogIndex)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_raft::{EntryMeta, Term};
+
+    use super::*;
+
+    #[test]
+    fn a_new_member_that_installs_an_old_clusters_snapshot_has_appended_only_what_follows_it() {
+        let snapshot = LogIndex(1 << 52);
+        let mut log = Log::after(snapshot, Term(7));
+        assert_eq!(entries_after(LogIndex::ZERO, &log).next(), None);
+        log.append(EntryMeta { term: Term(7), size: 0 });
+        assert!(entries_after(LogIndex::ZERO, &log).eq([snapshot.next()]));
     }
 }

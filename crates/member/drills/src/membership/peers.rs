@@ -188,8 +188,7 @@ fn proposed(step: &Step<'_>) -> Option<MembersRequest> {
         let PeerMessage::Propose { term, payload, .. } = message else { return None };
         about_members(&Entry { term: *term, kind: EntryKind::Request, payload: payload.clone() })
     });
-    let mut appended = step.before.last.0 + 1..=step.after.last.0;
-    forwarded.or_else(|| appended.find_map(|at| about_members(step.member.entry(LogIndex(at))?)))
+    forwarded.or_else(|| step.appended().find_map(|at| about_members(step.member.entry(at)?)))
 }
 
 pub(super) fn about_members(entry: &Entry) -> Option<MembersRequest> {

@@ -308,7 +308,10 @@ impl ClientNode {
             Err(error) if error.is_definite() => run.counts.failed += 1,
             Err(_) => run.counts.unknown += 1,
         }
-        if !matches!(result, Ok(_) | Err(Error::Store(_) | Error::Auth(AuthError::InvalidToken))) {
+        // A member that demands a login gets it. In a rotation, each one might go to a stopped member.
+        let demands_login =
+            matches!(result, Err(Error::Auth(AuthError::InvalidToken | AuthError::UserEmpty)));
+        if !demands_login && !matches!(result, Ok(_) | Err(Error::Store(_))) {
             self.serving = None;
         }
         let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));

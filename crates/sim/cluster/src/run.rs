@@ -248,7 +248,7 @@ type PhaseResult = Result<Option<Symptom>, Stopped>;
 fn liveness_failure(waited: Nanos, missing: Symptom) -> ClassifiedFailure {
     let statement = "once the faults are over, every member serves every kind of request, and all \
                      reach the same state, within a bound";
-    let message = format!("after {waited} without faults, {missing}");
+    let message = format!("{waited} after the heal, {missing}");
     Failure::new(FailureKind::Liveness, "Liveness", statement, message)
         .in_case(Case::Named(missing.case))
         .about(missing.about)

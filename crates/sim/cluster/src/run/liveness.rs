@@ -60,7 +60,9 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     if schedule.phases.quiet
         && let Some(missing) = quiet_phases::come_to_rest(world, schedule)?
     {
-        return Ok(Some(missing.within("quiet", |text| format!("and without a write, {text}"))));
+        return Ok(Some(
+            missing.within("quiet", |text| format!("and with the workload paused, {text}")),
+        ));
     }
     if let Some(missing) = outsiders.run(world, schedule)? {
         return Ok(Some(missing));

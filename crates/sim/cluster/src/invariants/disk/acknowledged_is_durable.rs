@@ -97,6 +97,11 @@ fn check_doubt(shadow: &ShadowCluster, member: usize, abstains: bool) -> Checked
         NAME,
         "abstains-undamaged",
         &[&member],
-        || format!("n{member} abstains from elections, though nothing has damaged its disk"),
+        || {
+            format!(
+                "n{member} abstains from elections, though {}",
+                shadow.members[member].why_no_excuse()
+            )
+        },
     )
 }

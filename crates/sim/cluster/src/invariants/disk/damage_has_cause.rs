@@ -65,7 +65,7 @@ fn check_reports(run: &Context<'_>, reports: &[Report]) -> Checked {
         let has_cause =
             was_struck(&run.shadow.members[member], *files) || may_misread(run.schedule, *files);
         ensure(has_cause, NAME, case, &[&member], || {
-            format!("n{member} reports '{case}', though no fault was injected into its {files}")
+            format!("n{member} reports '{case}', though no fault has damaged its {files}")
         })
     })
 }

@@ -35,6 +35,13 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         }
     };
     ensure(is_disks, NAME, "halts", &[&member, &reason.to_string()], || {
-        format!("n{member} stops, though its disk neither failed nor is damaged\n  {reason}")
+        let replica = &shadow.members[member];
+        let why = match reason {
+            HaltReason::Disk(_) => "because it has asked its disk for something invalid",
+            HaltReason::AlreadyStarted(_) => "as if its disk had been replaced",
+            _ if replica.had_damaged_store => "though it had repaired the damage to its store",
+            _ => "though nothing has damaged its store",
+        };
+        format!("n{member} stops, {why}\n  {reason}")
     })
 }

@@ -52,6 +52,10 @@ pub(crate) fn check(
     disk: &MemDisk,
 ) -> Checked {
     let damage = shadow.members[member].damage.unwrap_or_default();
+    let headline = || {
+        let why = shadow.members[member].why_no_excuse();
+        format!("n{member} does not start, though {why}\n  {reason}")
+    };
     if damage.in_log {
         let may_refuse = !has_permanent_peer(shadow, member);
         return ensure(
@@ -59,7 +63,7 @@ pub(crate) fn check(
             NAME,
             "refuses-intact-vote",
             &[&member, &reason.to_string()],
-            || format!("n{member} does not start, though its id and vote are intact\n  {reason}"),
+            headline,
         );
     }
     ensure(
@@ -67,7 +71,7 @@ pub(crate) fn check(
         NAME,
         "refuses-undamaged",
         &[&member, &reason.to_string()],
-        || format!("n{member} does not start, though nothing has damaged its log\n  {reason}"),
+        headline,
     )?;
     let is_alone = !names_another_member(shadow, member, disk);
     ensure(

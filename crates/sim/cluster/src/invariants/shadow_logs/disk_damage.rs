@@ -5,7 +5,7 @@ use quorate_oracle::disk_layout::doubtful;
 use quorate_raft::LogIndex;
 use quorate_vfs::MemDisk;
 
-use super::{ShadowCluster, log_rot, update_checks};
+use super::{ShadowCluster, ShadowMember, log_rot, update_checks};
 use crate::invariants::Checked;
 use crate::nodes::MemberNode;
 
@@ -54,6 +54,18 @@ impl Damage {
             needs_scrub,
             scrubbed_after: None,
             ..self
+        }
+    }
+}
+
+impl ShadowMember {
+    /// Why the state of its disk excuses nothing, as the clause after "though". A check that words
+    /// this by itself is apt to deny a fault that the run has had.
+    pub(crate) fn why_no_excuse(&self) -> &'static str {
+        match self.damage {
+            Some(_) => "another member can repair its damaged disk",
+            None if self.was_damaged => "it had repaired the damage to its disk",
+            None => "nothing has damaged its disk",
         }
     }
 }

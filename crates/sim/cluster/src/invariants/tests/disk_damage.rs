@@ -179,24 +179,23 @@ fn no_damage_lets_a_member_with_peers_refuse_to_start() {
     let check = |shadow: &ShadowCluster| {
         starts_after_faults::check(shadow, 0, "the log is corrupt", &MemDisk::new())
     };
-    let assert_may_not = |shadow: &ShadowCluster| {
-        let message = "n0 does not start, though nothing has damaged its log\n  the log is corrupt";
-        assert_reports(check(shadow), starts_after_faults::NAME, message);
+    let assert_may_not = |shadow: &ShadowCluster, why: &str| {
+        let message = format!("n0 does not start, though {why}\n  the log is corrupt");
+        assert_reports(check(shadow), starts_after_faults::NAME, &message);
     };
-    assert_may_not(&shadow);
-    for files in [FileKind::Store, FileKind::Snapshot, FileKind::LogEnd] {
+    let damaged = "another member can repair its damaged disk";
+    assert_may_not(&shadow, "nothing has damaged its disk");
+    for files in
+        [FileKind::Store, FileKind::Snapshot, FileKind::LogEnd, FileKind::Log, FileKind::LogSeal]
+    {
         shadow.damage(0, files);
-        assert_may_not(&shadow);
+        assert_may_not(&shadow, damaged);
     }
-    shadow.damage(0, FileKind::Log);
-    assert_reports(check(&shadow), starts_after_faults::NAME, "its id and vote are intact");
-    shadow.damage(0, FileKind::LogSeal);
-    assert_reports(check(&shadow), starts_after_faults::NAME, "its id and vote are intact");
     shadow.boot(0, recovered(log(&[1])), true);
-    assert_may_not(&shadow);
+    assert_may_not(&shadow, damaged);
     shadow.damage(0, FileKind::Log);
     shadow.replace(0);
-    assert_may_not(&shadow);
+    assert_may_not(&shadow, "nothing has damaged its disk");
 }
 
 #[test]
@@ -205,11 +204,11 @@ fn a_damaged_member_may_refuse_once_its_last_peer_is_removed() {
     let check = |shadow: &_| starts_after_faults::check(shadow, 0, "it is alone", &MemDisk::new());
     change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
     shadow.damage(0, FileKind::Store);
-    assert_reports(check(&shadow), starts_after_faults::NAME, "nothing has damaged its log");
+    assert_reports(check(&shadow), starts_after_faults::NAME, "can repair its damaged disk");
     change_group(&mut shadow, 0, 1, &voters(&[0]));
     assert_eq!(check(&shadow), Ok(()));
     shadow.members[0].damage = None;
-    assert_reports(check(&shadow), starts_after_faults::NAME, "nothing has damaged its log");
+    assert_reports(check(&shadow), starts_after_faults::NAME, "it had repaired the damage");
 }
 
 #[test]
@@ -244,7 +243,7 @@ fn stops_for_its_disk_reports_a_member_that_stops_after_a_wrong_request_to_its_d
         |shadow: &ShadowCluster, error| halts_only_on_disk_fault::check_reason(shadow, 0, &error);
     let gone = || HaltReason::Disk(DiskError::NotFound { path: path() });
     let message =
-        "n0 stops, though its disk neither failed nor is damaged\n  member/store/in.data: no";
+        "n0 stops, because it has asked its disk for something invalid\n  member/store/in.data: no";
     assert_reports(check(&shadow, gone()), halts_only_on_disk_fault::NAME, message);
     assert_eq!(check(&shadow, HaltReason::Disk(DiskError::NoSpace { path: path() })), Ok(()));
     let damaged = || HaltReason::Snapshot(OpenError::Disk(DiskError::NotFound { path: path() }));

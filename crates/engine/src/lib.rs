@@ -34,6 +34,8 @@ pub use quorate_base::{Cancellation, files, stopwatch};
 pub use quorate_checker as checker;
 pub use quorate_history as history;
 pub use quorate_judge as judge;
+#[doc(hidden)]
+pub use quorate_shrink::pulse;
 pub use quorate_shrink::{minimize, panics};
 pub use quorate_toml as document;
 pub use quorate_vfs as vfs;

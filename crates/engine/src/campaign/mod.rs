@@ -31,6 +31,8 @@ mod seeds;
 pub mod subject;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod watchdog;
 
 #[doc(hidden)]
 pub use aborted_run::{save_aborted_run, write_aborted_run};

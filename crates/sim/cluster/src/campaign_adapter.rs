@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
+use quorate_engine::campaign::watchdog::{MAX_STEP_TIME, run_watched};
 use quorate_engine::campaign::{self, Expected, Outcome, Shrinker, Size};
 use quorate_engine::judge::text::plural;
 use quorate_engine::trace::TraceEvent;
@@ -23,14 +24,19 @@ const MAX_OPERATIONS_LISTED: usize = 10;
 
 impl subject::Schedule for Schedule {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error> {
-        let outcome = if let RunFor::Shrinking { failure } = purpose
-            && let Some(until) = shrink::long_enough(self, failure)
-        {
-            run::run_prefix(self, until)
-        } else {
-            run::simulate(self, purpose.options()).map(Outcome::from)
+        let until = match purpose {
+            RunFor::Shrinking { failure } => shrink::long_enough(self, failure),
+            _ => None,
         };
-        outcome.map_err(impossible)
+        let options = purpose.options();
+        let schedule = Arc::clone(self);
+        run_watched(MAX_STEP_TIME, move || {
+            let outcome = match until {
+                Some(until) => run::run_prefix(&schedule, until),
+                None => run::simulate(&schedule, options).map(Outcome::from),
+            };
+            outcome.map_err(impossible)
+        })
     }
 }
 

@@ -29,7 +29,7 @@ use quorate_engine::campaign::{Case, ClassifiedFailure};
 pub use quorate_engine::campaign::{Failure, FailureKind, RunOptions};
 use quorate_engine::{
     Counters, Nanos, NodeConfig, NodeId, NoiseSeed, Stop, TraceHash, World, WorldConfig, WorldTime,
-    campaign, panics, trace,
+    campaign, panics, pulse, trace,
 };
 use quorate_history::History;
 use quorate_oracle::consensus::Breach;
@@ -97,7 +97,9 @@ impl From<Run> for campaign::Outcome {
         if !outcome.trace.is_empty()
             && outcome.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History)
         {
-            outcome.refuting = Failure::of_history(&run.history).map(|it| it.1).unwrap_or_default();
+            outcome.refuting = pulse::suspend(|| Failure::of_history(&run.history))
+                .map(|it| it.1)
+                .unwrap_or_default();
         }
         outcome.history = Some(run.history);
         outcome
@@ -131,7 +133,8 @@ pub fn simulate_steered(
         Some(drill) => Some(drill.failure.clone()),
         None => run_phases(&mut world),
     };
-    let mut outcome = into_outcome(world, failure, schedule);
+    // The checker takes longer for a longer run, and has its own limit.
+    let mut outcome = pulse::suspend(|| into_outcome(world, failure, schedule));
     if let Some(drill) = &drilled.failed {
         outcome.events = drill.failure.failure.step;
         outcome.lived = drill.failure.failure.at.since(WorldTime::ZERO);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
+use quorate_engine::campaign::watchdog::{MAX_STEP_TIME, run_watched};
 use quorate_engine::campaign::{self, Expected, Happening, Outcome, Shrinker, Size};
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{NodeId, ScheduledFault, Seed};
@@ -16,8 +17,12 @@ use crate::schedule::{Intervention, Schedule, Steered};
 impl subject::Schedule for Steered {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error> {
         let plan = Arc::new(self.plan.clone());
-        let run = run::simulate_steered(&plan, &self.interventions, purpose.options());
-        run.map(Outcome::from).map_err(impossible)
+        let interventions = self.interventions.clone();
+        let options = purpose.options();
+        run_watched(MAX_STEP_TIME, move || {
+            let run = run::simulate_steered(&plan, &interventions, options);
+            run.map(Outcome::from).map_err(impossible)
+        })
     }
 }
 

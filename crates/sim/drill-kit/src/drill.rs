@@ -9,6 +9,7 @@ use std::hash::{Hash, Hasher};
 use std::ops::RangeInclusive;
 
 use crc32c::Crc32cHasher;
+use quorate_shrink::pulse;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -70,6 +71,7 @@ impl Drill {
 
     /// Begins the next step. False after the last of `count` steps.
     pub fn next_step(&mut self, count: u32) -> bool {
+        pulse::beat();
         // The stream's position depends on the states that the step has met.
         self.digest.write_u64(self.stream.next_u64());
         self.step = (self.step + 1..=count).find(|step| self.takes(*step)).unwrap_or(count + 1);

@@ -320,24 +320,24 @@ impl<'a, S: Subject> Observer<'a, S> {
             finding.repro = Some(written.artifacts.repro.clone());
         }
         let text = match (&written, self.reporter.zip(subject)) {
-            (Ok(written), Some((reporter, subject))) => {
+            // A reporter may run the schedule again.
+            (Ok(written), Some((reporter, subject))) if !found.failure.is_hang() => {
                 let say = &|text: &str| self.progress.suspend(|| output.message(text));
                 let examine = || reporter.failure(subject, report, written, say);
                 self.interrupt.cancelling(examine)
             }
-            (Ok(written), None) => written.to_string(),
+            (Ok(written), _) => written.to_string(),
             (Err(_), _) => found.heading(),
         };
         self.progress.suspend(|| self.print_last_failure(report, &text));
         if let Ok(written) = &written
             && plan.shrink
+            && !found.failure.is_hang()
             && (self.interrupt.is_raised() || watch.is_over(limits.time))
         {
             self.progress.suspend(|| output.message(shrink_further(&written.artifacts.repro)));
         }
-        if let Err(error) = written
-            && !found.failure.is_hang()
-        {
+        if let Err(error) = written {
             self.exit = Exit::Error;
             match error.downcast::<Error>() {
                 Ok(cannot_run) => self.progress.suspend(|| output.error(&cannot_run)),

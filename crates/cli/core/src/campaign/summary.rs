@@ -362,7 +362,9 @@ impl Summary<'_> {
     }
 
     fn add_next_steps(&mut self, resume: Option<&str>, merged_by: Option<&str>) {
-        let repro = self.report.failures.iter().find_map(|finding| finding.repro.as_ref());
+        let mut with_page =
+            self.report.failures.iter().filter(|finding| !finding.failure().is_hang());
+        let repro = with_page.find_map(|finding| finding.repro.as_ref());
         let open = repro.map(|it| format!("open {}", shell_path(it.with_file_name("index.html"))));
         let resume = resume.map(|command| format!("to continue: {command}"));
         let mut steps = Vec::from_iter(open.into_iter().chain(resume));

@@ -119,7 +119,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
         args: &'a RunArgs,
         schedule: S,
         expected: Option<Expected>,
-        outcome: Option<Outcome>,
+        mut outcome: Option<Outcome>,
         traces_failures: bool,
     ) -> Result<Self, Error> {
         let schedule = Arc::new(schedule);
@@ -135,7 +135,9 @@ impl<'a, S: Schedule> Replay<'a, S> {
             // The schedule runs twice, since no earlier run was recorded.
             None => {
                 let first = run(false)?;
-                Expected::new(first.failure.as_ref(), first.trace_hash, &program)
+                let expected = Expected::new(first.failure.as_ref(), first.trace_hash, &program);
+                outcome = outcome.or(Some(first).filter(hangs));
+                expected
             }
         };
         let is_traced = args.out.is_some() || traces_failures && expected.violation.is_some();
@@ -175,7 +177,12 @@ impl<'a, S: Schedule> Replay<'a, S> {
     }
 
     pub fn to_text(&self, wording: &Wording, paint: Paint) -> String {
-        let mut text = self.format_verdict(wording, paint) + &self.format_comparison(paint);
+        let mut text = self.format_verdict(wording, paint);
+        // A run that hangs has neither a trace nor a page.
+        if hangs(&self.outcome) {
+            return text;
+        }
+        text += &self.format_comparison(paint);
         text += wording.changes.as_deref().unwrap_or_default();
         if let Some(out) = &self.args.out {
             text += &format!("page     {}\n", shell_path(out.join("index.html")));
@@ -186,7 +193,7 @@ impl<'a, S: Schedule> Replay<'a, S> {
     /// If a seed has drawn the schedule, says what was compared, and how to shrink a failure.
     /// `options` are those that the command for that needs too, each after a space.
     pub fn explain_seed(&self, options: &str, output: &Output) {
-        let Some(seed) = self.args.seed else { return };
+        let Some(seed) = self.args.seed.filter(|_| !hangs(&self.outcome)) else { return };
         if !output.is_json() {
             output.message("the seed ran twice; 'outcome' and 'trace' compare these two runs");
         }
@@ -209,13 +216,14 @@ impl<'a, S: Schedule> Replay<'a, S> {
     fn format_verdict(&self, wording: &Wording, paint: Paint) -> String {
         let (scenario, _) = self.schedule.origin();
         let name = self.schedule.run_name();
-        let size = wording.subject.map_or_else(String::new, |subject| {
-            format!(
-                "{subject} {scenario}, {name}: {} in {} of simulated time\n",
-                plural(self.outcome.events, "step"),
-                RoundedNanos(self.outcome.lived.as_nanos())
-            )
-        });
+        let size =
+            wording.subject.filter(|_| !hangs(&self.outcome)).map_or_else(String::new, |subject| {
+                format!(
+                    "{subject} {scenario}, {name}: {} in {} of simulated time\n",
+                    plural(self.outcome.events, "step"),
+                    RoundedNanos(self.outcome.lived.as_nanos())
+                )
+            });
         match &self.outcome.failure {
             Some(failure) => {
                 let heading = wording
@@ -256,6 +264,10 @@ impl<'a, S: Schedule> Replay<'a, S> {
         }
         text
     }
+}
+
+fn hangs(outcome: &Outcome) -> bool {
+    outcome.failure.as_ref().is_some_and(Failure::is_hang)
 }
 
 pub fn cannot_write(out: &Path, error: &io::Error) -> Error {

@@ -89,6 +89,10 @@ pub fn run<S: Schedule>(
             None => Error::new(what),
         });
     };
+    if failure.is_hang() {
+        let what = format!("{name} hangs, and each attempt to shrink it could hang too");
+        return Err(Error::with_remedy(what, "replay it in a debugger"));
+    }
     let exit = Exit::from(failure.kind);
     output.message(format_args!("{}\n  in {name}; {activity}", failure.headline()));
     let progress = Progress::new(None);

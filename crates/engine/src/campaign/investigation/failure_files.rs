@@ -55,12 +55,11 @@ impl Artifacts {
 
 /// Shrinks a failure and writes it into a directory below `out` that has
 /// [its name](crate::campaign::RunName::file_name). Once the thread's [`Cancellation`] is due, it
-/// writes the best schedule so far.
+/// writes the best schedule so far. Of a run that [hangs](Failure::is_hang) it only saves the schedule.
 ///
 /// # Errors
-/// The operating system's error when a file cannot be written, a time-out for a run that
-/// [hangs](Failure::is_hang), and the reason why a schedule cannot be run. That one holds an
-/// [`Error`](quorate_history::Error), which [`io::Error::downcast`] returns.
+/// The operating system's error when a file cannot be written, and the reason why a schedule cannot
+/// be run. That one holds an [`Error`](quorate_history::Error), which [`io::Error::downcast`] returns.
 pub fn investigate_failure<S: Schedule>(
     found: &Found<S>,
     out: &Path,
@@ -69,10 +68,22 @@ pub fn investigate_failure<S: Schedule>(
 ) -> io::Result<Investigation<S>> {
     let (subject, _) = found.schedule.origin();
     let name = found.schedule.run_name();
-    if found.failure.is_hang() {
-        return Err(io::Error::new(io::ErrorKind::TimedOut, format!("{name} of {subject} hangs")));
-    }
     let artifacts = Artifacts::at::<S>(out.join(name.file_name(subject)));
+    if found.failure.is_hang() {
+        write_hang(&artifacts.directory, &*found.schedule, &found.failure, program)?;
+        return Ok(Investigation {
+            not_shrunk: Some("each attempt could hang too".to_owned()),
+            failure: found.failure.clone(),
+            original: found.failure.clone(),
+            schedule: Arc::clone(&found.schedule),
+            before: found.schedule.size(),
+            reruns: 0,
+            happened: Vec::new(),
+            without: None,
+            artifacts,
+            program: program.clone(),
+        });
+    }
     let write_original = |hash, recorded: &str| {
         let schedule = found.schedule.saved_in(&artifacts.directory);
         let text = repro_text(&*schedule, Some(&found.failure), hash, program) + recorded;
@@ -196,10 +207,25 @@ pub fn write_run<S: Schedule>(
     outcome: &Outcome,
     program: &Program,
 ) -> io::Result<Vec<Happening>> {
+    if let Some(hang) = outcome.failure.as_ref().filter(|it| it.is_hang()) {
+        return write_hang(directory, schedule, hang, program).map(|()| Vec::new());
+    }
     stale_files::remove::<S>(directory, outcome.failure.as_ref())?;
     write_records(directory, schedule, outcome, Some(outcome.trace_hash), program)?;
     let steps = write_explanation(directory, schedule, outcome, outcome.failure.as_ref(), None)?;
     Ok(steps.happened(usize::MAX))
+}
+
+/// Writes the repro file of a run that hangs, which has left no records.
+fn write_hang<S: Schedule>(
+    directory: &Path,
+    schedule: &S,
+    failure: &Failure,
+    program: &Program,
+) -> io::Result<()> {
+    stale_files::remove::<S>(directory, Some(failure))?;
+    let text = repro_text(&*schedule.saved_in(directory), Some(failure), None, program);
+    files::write(&Artifacts::at::<S>(directory.to_owned()).repro, text.as_bytes())
 }
 
 /// The text of a repro file. A schedule has no `hash` before one of its runs has ended.

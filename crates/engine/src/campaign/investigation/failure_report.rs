@@ -196,11 +196,12 @@ impl<S: Schedule> Investigation<S> {
         let own = own.filter(|(_, file)| file.exists());
         let usual = [("page", page), ("history", history), ("repro", repro)].into_iter();
         let usual = usual.filter(|(_, file)| *file != history || has_operations(history));
+        let usual = usual.filter(|(_, file)| *file == repro || !self.failure.is_hang());
         for (label, file) in usual.map(|(label, file)| (label, file.clone())).chain(own) {
             write!(f, "\n{label:<8} {}", file.display())?;
         }
         write!(f, "\nreplay   {}", self.replay_command())?;
-        if let Some(command) = S::STEER_COMMAND {
+        if let Some(command) = S::STEER_COMMAND.filter(|_| !self.failure.is_hang()) {
             write!(
                 f,
                 "\nsteer    {} {command} {}",

@@ -107,7 +107,8 @@ fn run_task<S: Schedule>(
     let one_in = request.twice_in;
     let is_checked = outcome.failure.is_some()
         || one_in > 0 && common.is_some() && request.index == CHECKED_INDEX;
-    let twice = is_checked || one_in > 0 && stream.below(one_in) == 0;
+    let hangs = outcome.failure.as_ref().is_some_and(Failure::is_hang);
+    let twice = !hangs && (is_checked || one_in > 0 && stream.below(one_in) == 0);
     if twice {
         let from_start = || schedule.run(RunFor::Verdict);
         let is_from_start = is_checked || stream.below(FROM_START_IN) == 0;

@@ -2,8 +2,8 @@
 //!
 //! The event budget ends a run that takes too many steps, but not one that loops within a step.
 //! Nothing can interrupt such a thread. So a campaign counts how long it waits for a run, reports
-//! the seed when that is far too long, and ends without the thread. This is the only verdict that
-//! depends on a real clock.
+//! the seed when that is far too long, and ends without the thread. A subject that counts its steps
+//! has the [watchdog](crate::campaign::watchdog) notice that much sooner.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;

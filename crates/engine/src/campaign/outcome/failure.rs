@@ -94,15 +94,20 @@ impl Failure {
     }
 
     pub(crate) fn of_hang(limit: Duration) -> Failure {
-        let message = format!(
-            "the run has not ended within {} s of real time\n  To see the loop, run its seed in \
-             a debugger.",
-            limit.as_secs()
-        );
+        Failure::hang(&format!("the run has not ended within {} s of real time", limit.as_secs()))
+    }
+
+    pub(crate) fn of_stuck_step(limit: Duration) -> Failure {
+        let seconds = limit.as_secs();
+        Failure::hang(&format!("a step has not ended within {seconds} s of processor time"))
+    }
+
+    fn hang(headline: &str) -> Failure {
+        let message = format!("{headline}\n  To see the loop, replay the run in a debugger.");
         Failure::new(FailureKind::Storm, HANG, "each step of a run ends", message)
     }
 
-    /// Whether the run never ended. Shrinking it or writing its files would hang again.
+    /// Whether the run never ended. Shrinking it or tracing it would hang again.
     #[must_use]
     pub fn is_hang(&self) -> bool {
         self.violation == HANG
@@ -149,7 +154,11 @@ impl Failure {
         // A history is judged when its run has ended, which may be long after the wrong answer.
         let is_of_history = matches!(self.kind, FailureKind::History | FailureKind::Undecided);
         let when = if is_of_history { "judged at" } else { "at" };
-        let place = format!("in scenario {scenario}, {run}, {when} {at}, step {step}");
+        let mut place = format!("in scenario {scenario}, {run}");
+        // A run that hangs does not tell how far it has come.
+        if !self.is_hang() {
+            place += &format!(", {when} {at}, step {step}");
+        }
         let lines = [self.headline(), self.expectation(), place];
         Vec::from_iter(lines.into_iter().chain(self.details())).join("\n  ")
     }

@@ -232,6 +232,19 @@ fn a_run_that_hangs_is_reported_and_left_behind() {
     assert_eq!((report.failures[0].seed, &report.failures[0].violation[..]), (Seed(3), "Hang"));
 }
 
+#[test]
+fn the_schedule_of_a_hang_is_saved_without_another_run() {
+    let out = tempfile::tempdir().unwrap();
+    let hang = Failure::of_stuck_step(Duration::from_secs(5));
+    let found = Found::new(Arc::new(Toy::Hangs.schedule(Seed(3))), hang);
+    let limits = ShrinkLimits::default();
+    let saved = investigate_failure(&found, out.path(), limits, &Program::default()).unwrap();
+    let (schedule, expected) = repro::load::<ToyRun>(&saved.artifacts.repro).unwrap();
+    assert_eq!((&schedule, expected.violation.as_deref()), (&*found.schedule, Some("Hang")));
+    let report = saved.to_string();
+    assert!(report.contains(&saved.replay_command()) && !report.contains("index.html"), "{report}");
+}
+
 /// The test runs itself once more, since the process has to end.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test tells itself to hang")]

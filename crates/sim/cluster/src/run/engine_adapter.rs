@@ -404,6 +404,7 @@ impl System for Cluster {
     }
 
     fn observe(&mut self, step: &Step, view: &View<'_, Cluster>) -> Result<(), Breach> {
+        quorate_engine::pulse::beat();
         if let Some(rewound) = &mut self.rewound {
             rewound.look(step, view, &self.nodes);
         }

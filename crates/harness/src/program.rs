@@ -92,6 +92,9 @@ impl<'a> Program<'a> {
     fn start(&self, arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<Finished> {
         let mut command = plain_command(&self.path, self.files);
         command.args(&self.script).args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
+        // quorate keeps the secrets of its environment out of its results. The prefix keeps a
+        // variable such as `LD_PRELOAD` from acting on it.
+        command.envs(self.files.variables.iter().map(|(name, it)| (format!("TESTED_{name}"), it)));
         let mut child = command.spawn()?;
         let messages = child.stderr.take().expect("it is piped");
         let test = self.files.name.clone();

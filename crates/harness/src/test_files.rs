@@ -21,6 +21,8 @@ pub(crate) struct TestFiles {
     pub(crate) name: String,
     /// The package's folder. Commands run there, and the other paths may be relative to it.
     pub(crate) root: PathBuf,
+    /// Those of `env`.
+    pub(crate) variables: BTreeMap<String, String>,
     folder: PathBuf,
     regressions: PathBuf,
     number: u32,
@@ -55,12 +57,13 @@ impl TestFiles {
             name,
             folder: folder.strip_prefix(&root).unwrap_or(&folder).to_owned(),
             root,
+            variables: variables.clone(),
             regressions: Path::new(REGRESSIONS_FOLDER).join(own),
             number,
             command: Vec::from_iter(words.map(|word| shell_word(&word))).join(" "),
             _lock: lock,
         };
-        files.write_role_script(variables)?;
+        files.write_role_script()?;
         Ok(files)
     }
 
@@ -134,14 +137,14 @@ impl TestFiles {
     }
 
     /// libtest prints to standard output, so a client's answers go to descriptor 3.
-    fn write_role_script(&self, variables: &BTreeMap<String, String>) -> Result<(), String> {
+    fn write_role_script(&self) -> Result<(), String> {
         let TestFiles { number, command, .. } = self;
         let body = format!(
             "IFS='\n'\n\
              export {ROLE_VARIABLE}=\"{number}\n$*\" CARGO_MANIFEST_DIR=\"$PWD\"\n\
              exec {command} 3>&1 >/dev/null\n"
         );
-        self.write_script(&self.role_script(), variables, &body)
+        self.write_script(&self.role_script(), &self.variables, &body)
     }
 
     fn write_script(

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::file::ClusterFile;
+use super::saved_run;
 use crate::options::{Options, variable};
 use crate::program::{Exit, Program};
 use crate::results::{Evidence, MAX_ROUNDS, Record, print_summary};
@@ -38,13 +39,12 @@ struct Campaign<'a> {
 
 pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Result<(), String> {
     let files = &TestFiles::new(number, &options.variables)?;
-    let script = Value::from(shell_word(&files.role_script())).to_string();
     let settings = format!("{}{:?}", file.to_toml(), options.known_failures);
     let campaign = Campaign {
         files,
         quorate: Program::find(files, &wording::CLUSTER)?,
         options,
-        script: script[1..script.len() - 1].to_owned(),
+        script: saved_run::within_string(&shell_word(&files.role_script())),
         stamp: format!("# quorate-harness, with the settings {}\n", checksum(&settings)),
     };
     file.set("directory", files.root.to_string_lossy());
@@ -100,7 +100,9 @@ impl Campaign<'_> {
         let record = Record::read(self.files, out)?;
         let repro = record.repro().ok_or("the failure has no repro file to save")?;
         let repro = self.files.read(Path::new(out).join(repro))?;
-        let text = format!("{}{}", self.stamp, repro.replace(&self.script, SCRIPT));
+        let root = self.files.root.to_string_lossy();
+        let text =
+            self.stamp.clone() + &saved_run::portable(&repro.replace(&self.script, SCRIPT), &root);
         Ok(self.files.save_failure("toml", &text))
     }
 
@@ -113,8 +115,11 @@ impl Campaign<'_> {
             return Ok(());
         }
         let repro = self.files.path("saved.toml");
-        self.files.write(&repro, &text.replace(SCRIPT, &self.script))?;
-        match self.find_again(&repro) {
+        let root = self.files.root.to_string_lossy();
+        let local = saved_run::local(&text, &root, &self.files.path("cluster.toml"));
+        let path = variable("PATH").filter(|_| local.is_some()).map(|it| format!("--path={it}"));
+        self.files.write(&repro, &local.unwrap_or(text).replace(SCRIPT, &self.script))?;
+        match self.find_again(&Vec::from_iter([repro].into_iter().chain(path))) {
             Ok(None) => print_summary(&format!("the saved failure {name} passes now")),
             Ok(Some(report)) => return Err(format!("{report}this is the saved failure {name}")),
             // It may need another processor, which is no fault of the tested code.
@@ -124,7 +129,8 @@ impl Campaign<'_> {
     }
 
     /// Replays a run, and its variants if it has diverged. Returns the report of any that fails.
-    fn find_again(&self, repro: &str) -> Result<Option<String>, String> {
+    /// `repro` is its file, with the options that it needs.
+    fn find_again(&self, repro: &[String]) -> Result<Option<String>, String> {
         let again = self.files.empty_folder("replayed")?;
         let begun = Instant::now();
         let replayed = self.replay(repro, &["--no-search", "--out", &again])?;
@@ -146,9 +152,9 @@ impl Campaign<'_> {
         Ok(Some(wording::CLUSTER.apply(&report)))
     }
 
-    fn replay(&self, repro: &str, flags: &[&str]) -> Result<Value, String> {
-        let words = ["replay", repro, "--directory=.", "--format=json"];
-        let finished = self.quorate.run(words.iter().chain(flags))?;
+    fn replay(&self, repro: &[String], flags: &[&str]) -> Result<Value, String> {
+        let words = ["replay", "--directory=.", "--format=json"].iter().chain(flags).copied();
+        let finished = self.quorate.run(words.chain(repro.iter().map(String::as_str)))?;
         match finished.exit {
             Exit::Error => Err(finished.text()),
             _ => Ok(finished.first_json()),

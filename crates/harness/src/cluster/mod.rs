@@ -9,6 +9,7 @@ mod file;
 #[cfg(feature = "own-model")]
 mod own_model;
 mod roles;
+mod saved_run;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -255,8 +255,11 @@ mod samples {
 #[test]
 fn a_failure_is_replayed_and_saved_and_tried_first_until_it_is_fixed() {
     let mut package = require!(Package::new());
-    let found = package.test("store");
+    let found = package.test_with("store", &[("PATH", "/usr/bin:/bin:/home/ann/bin")]);
     found.assert_fails_with(&["failure 1: a read of k0", "saved as quorate-regressions/sample/"]);
+    let saved = package.shell("find quorate-regressions -type f -exec cat {} +").text;
+    assert!(saved.contains("[schedule]"), "{saved}");
+    assert!(!saved.contains("/home/ann") && !saved.contains("a package "), "{saved}");
     package.shell(&found.replay_command()).assert_fails_with(&["trace    the same"]);
 
     package.rebuild_with("comment");

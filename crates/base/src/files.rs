@@ -1,5 +1,7 @@
 //! Reads and writes files: scenarios, repro files, the artifacts of a failure, and campaigns. A run
 //! itself never touches a file.
+//!
+//! All results are saved through this module, which keeps the known [`secrets`] out of them.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -10,25 +12,33 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use crate::secrets;
+
 /// The text of a file, with line feeds and without a byte-order mark, whichever of the usual
 /// encodings and line endings an editor has saved it with.
 pub fn read(path: &Path) -> io::Result<String> {
     crate::encoding::decode(&std::fs::read(path)?)
 }
 
-/// Writes a whole file, and creates the missing directories above it.
+/// Writes a whole file without the known secrets, and creates the missing directories above it.
 pub fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
+    write_masked(path, &secrets::known().mask_bytes(contents))
+}
+
+/// The same for a plan, whose strings are [masked one by one](secrets::Secrets::mask_in_plan).
+#[doc(hidden)]
+pub fn write_masked(path: &Path, contents: &[u8]) -> io::Result<()> {
     create_directory_of(path)?;
     std::fs::write(path, contents)
 }
 
-/// Replaces a whole file atomically.
+/// Like [`write()`], but replaces the file atomically.
 pub fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
     create_directory_of(path)?;
     let mut new = path.as_os_str().to_owned();
     new.push(".new");
     let mut file = File::create(&new)?;
-    file.write_all(contents)?;
+    file.write_all(&secrets::known().mask_bytes(contents))?;
     file.sync_all()?;
     std::fs::rename(&new, path)
 }

@@ -7,6 +7,7 @@
 //! | [`units`], [`counts`] | durations, sizes and numbers of things as text |
 //! | [`user_text`], [`program_name`] | the commands that a message names |
 //! | [`files`], [`encoding`] | text files as editors save them |
+//! | [`secrets`] | the values that no saved or printed text may have |
 //! | [`stopwatch`], `cancellation`, [`cgroup`] | the real time and the memory that work may take |
 
 mod cancellation;
@@ -16,6 +17,7 @@ pub mod encoding;
 mod error;
 pub mod files;
 pub mod program_name;
+pub mod secrets;
 pub mod spelling;
 pub mod stopwatch;
 pub mod units;

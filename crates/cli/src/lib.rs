@@ -25,7 +25,7 @@ use quorate_cli_core::exit_codes::{Exit, conclude};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{ColorWhen, Format, Output, exit_with_usage};
 use quorate_cli_core::{help, invocation};
-use quorate_history::{Error, program_name};
+use quorate_history::{Error, program_name, secrets};
 
 use args::{Cli, Command, CompletionsArgs};
 use command_line::CommandLine;
@@ -49,6 +49,11 @@ pub fn main() -> ExitCode {
 #[must_use]
 pub fn execute(name: String, line: Vec<OsString>) -> ExitCode {
     program_name::set(name);
+    // A command that quorate has printed may refer to a secret.
+    let revealed = |word: OsString| {
+        word.to_str().map(|it| secrets::reveal(it).into_owned().into()).unwrap_or(word)
+    };
+    let line = Vec::from_iter(line.into_iter().map(revealed));
     let grammar = args::grammar_for(&line).color(help::color());
     let line = help::with_help_flag(line);
     if let Some(version) = store::etcd_version(&line) {

@@ -33,7 +33,7 @@ pub use jepsen_workload_names::WorkloadKind;
 pub use quorate_base::spelling::{closest, meant, with_hyphens, with_underscores};
 pub use quorate_base::{Error, ErrorKind, Location, units};
 #[doc(hidden)]
-pub use quorate_base::{counts, program_name, user_text};
+pub use quorate_base::{counts, program_name, secrets, user_text};
 pub use quorate_history_events::{
     AlarmAction, AlarmKind, Allows, AuthChange, ClientId, Compare, CompareTarget, Data,
     DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, KeyValue,

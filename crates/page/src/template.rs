@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use quorate_history::secrets;
 use serde::Serialize;
 
 /// Writes `page` with each part in place of the comment that has its name. They come in this order.
@@ -25,7 +26,8 @@ pub(crate) fn fill(page: &str, parts: &[(&str, &str)], out: &mut impl Write) -> 
 /// Data as `unpack` in `common.js` reads it. No text in it can become markup.
 pub(crate) fn pack(data: &impl Serialize) -> io::Result<String> {
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    packed.write_all(&serde_json::to_vec(data)?)?;
+    // The writer of files cannot see into what is compressed.
+    packed.write_all(&secrets::known().mask_bytes(&serde_json::to_vec(data)?))?;
     Ok(STANDARD.encode(packed.finish()?))
 }
 

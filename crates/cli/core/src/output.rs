@@ -10,6 +10,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use clap::{Args, ValueEnum};
+use quorate_history::secrets;
 use quorate_history::user_text::printable;
 pub use quorate_judge::text::wrapped;
 
@@ -186,8 +187,10 @@ impl Output {
     }
 }
 
-/// Makes a text [`printable`], except for what `paint` has colored.
+/// Makes a text [`printable`], except for what `paint` has colored. It loses its secrets, since
+/// logs are saved too.
 fn filtered(text: &str, paint: Paint) -> String {
+    let text = secrets::mask(text);
     let styles: [fn(Paint, char) -> String; 6] =
         [Paint::bold, Paint::dim, Paint::bold_green, Paint::green, Paint::yellow, Paint::bold_red];
     let samples = styles.map(|style| style(paint, ' '));

@@ -8,8 +8,8 @@ use clap::Args;
 use quorate_cli_core::campaign::{CampaignArgs, recorded_day};
 use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
 use quorate_engine::Nanos;
-use quorate_history::Error;
 use quorate_history::user_text::shell_word;
+use quorate_history::{Error, secrets};
 use quorate_run_test::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
 
 pub(super) const EACH_RUN: &str = "Each run";
@@ -45,7 +45,15 @@ pub(super) struct CallerArgs {
 
 impl CallerArgs {
     pub(super) fn environment(&self) -> Result<BTreeMap<String, String>, Error> {
-        self.env.iter().map(|text| variable(text)).collect()
+        let variables: BTreeMap<_, _> =
+            self.env.iter().map(|text| variable(text)).collect::<Result<_, _>>()?;
+        secrets::learn(|known| {
+            for (name, value) in &variables {
+                known.add(name, None, value, secrets::is_secret(name, value));
+                known.store_in_plans(value);
+            }
+        });
+        Ok(variables)
     }
 
     pub(super) fn timeout(&self) -> Nanos {

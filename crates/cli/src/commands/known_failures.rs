@@ -5,6 +5,7 @@ use quorate_cli_core::help::heading;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{MarkKind, Record};
 use quorate_history::Error;
+use quorate_history::secrets::reveal;
 use quorate_history::user_text::shell_word;
 use quorate_run_core::Cluster;
 
@@ -28,14 +29,16 @@ impl KnownFailureArgs {
         resumed: Option<&Record>,
     ) -> Result<(), Error> {
         let recorded = resumed.and_then(|record| recorded_names(cluster, record));
+        // Only now are the secrets of the cluster's files known.
+        let given = Vec::from_iter(self.names.iter().map(|name| reveal(name).into_owned()));
         let is_new = |name: &&String| recorded.as_ref().is_some_and(|all| !all.contains(name));
-        if let Some(name) = self.names.iter().find(is_new) {
+        if let Some(name) = given.iter().find(is_new) {
             return Err(Error::with_remedy(
                 format!("the campaign has not set {} aside so far", shell_word(name)),
                 "begin a new campaign, since its runs would not fit the earlier ones",
             ));
         }
-        let mut names = recorded.iter().flatten().chain(&self.names);
+        let mut names = recorded.iter().flatten().chain(&given);
         names.try_for_each(|name| cluster.add_known_failure(name))
     }
 
@@ -49,5 +52,11 @@ impl KnownFailureArgs {
 fn recorded_names(cluster: &Cluster, record: &Record) -> Option<Vec<String>> {
     let mut scenarios = record.report.scenarios.iter();
     let own = scenarios.find(|it| it.name == cluster.name() && it.runs.seeds > 0)?;
-    Some(own.runs.marks_of(MarkKind::KnownFailure).into_keys().map(str::to_owned).collect())
+    Some(
+        own.runs
+            .marks_of(MarkKind::KnownFailure)
+            .into_keys()
+            .map(|it| reveal(it).into_owned())
+            .collect(),
+    )
 }

@@ -45,6 +45,7 @@ mod run_assurance;
 mod run_folders;
 mod run_programs;
 mod run_user_files;
+mod secrets;
 mod serve;
 mod serve_deployments;
 mod shared_shards;

@@ -76,6 +76,8 @@ pub use quorate_coverage::{
 };
 pub use report::assurance::{Assurance, Claim, Condition, Standing};
 pub use report::merge::{MergeError, Merged, Overlap, merge, uneven_shards};
+#[doc(hidden)]
+pub use report::resume_file::from_saved_json;
 pub use report::resume_file::{Plan, Record, RecordError};
 #[doc(hidden)]
 pub use report::run_tally::Counter;

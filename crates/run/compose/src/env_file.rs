@@ -33,6 +33,14 @@ pub(crate) fn project_variables(
     Ok(variables)
 }
 
+/// The variables of one such file, whose values can refer to those of `outer`.
+pub fn variables_of(path: &Path, outer: &Variables) -> Result<Variables> {
+    let mut variables = Variables::new();
+    let mut context = Context::default();
+    read(path, &Place::whole(path), Format::Usual, &[outer], &mut variables, &mut context)?;
+    Ok(variables)
+}
+
 /// Adds the file's to `variables`. A value can refer to those of `outer`, and then to earlier ones.
 pub(crate) fn read(
     path: &Path,

@@ -34,6 +34,7 @@ mod tree;
 mod yaml;
 mod yaml_dialect;
 
+pub use self::env_file::variables_of;
 pub use self::load::{Options, default_files, load};
 pub use self::model::{
     Build, Cidr, Condition, Content, Dependency, Healthcheck, Hook, Link, Mount, MountSource,

@@ -1,7 +1,7 @@
 //! A cluster as a subject of the engine's campaigns.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -30,7 +30,7 @@ use crate::reruns::recording::Recording;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
 use crate::workloads::maelstrom::HISTORY_FILE;
 use crate::workloads::test_template::success_mark;
-use crate::{Choice, Cluster, Plan};
+use crate::{Choice, Cluster, Plan, secret_files};
 
 const OUTPUT_FILE: &str = "output.log";
 const MAX_LISTED_STALLS: usize = 12;
@@ -230,6 +230,10 @@ impl Store for Plan {
 
     fn read_from(self, file: &Path) -> Plan {
         self.located(file)
+    }
+
+    fn read_secrets(repro: &Path, text: &str, files: &BTreeMap<String, String>) {
+        secret_files::read_for_replay(repro, text, files);
     }
 }
 

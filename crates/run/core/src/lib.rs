@@ -45,6 +45,7 @@ pub mod front_ends;
 mod live_status;
 pub mod plan;
 pub mod reruns;
+pub mod secret_files;
 pub mod shrinking;
 #[cfg_attr(
     not(all(target_os = "linux", target_arch = "x86_64")),

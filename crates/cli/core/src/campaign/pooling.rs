@@ -20,7 +20,9 @@ use std::time::Duration;
 use std::{io, iter, thread};
 
 use quorate_engine::campaign::subject::Subject;
-use quorate_engine::campaign::{CampaignOptions, Program, Report, Search, Searches, Shard};
+use quorate_engine::campaign::{
+    CampaignOptions, Program, Report, Search, Searches, Shard, from_saved_json,
+};
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_engine::{Seed, files};
 use serde::{Deserialize, Serialize};
@@ -201,8 +203,7 @@ impl Pooling {
 
 fn read_round(file: &Path, origin: &Origin) -> Result<Search, String> {
     let text = files::read(file).map_err(|error| error.to_string())?;
-    let round: Round =
-        serde_json::from_str(&text).map_err(|error| format!("it is damaged: {error}"))?;
+    let round: Round = from_saved_json(&text).map_err(|error| format!("it is damaged: {error}"))?;
     if round.origin != *origin {
         return Err("its shard has other files, other arguments or another quorate".to_owned());
     }

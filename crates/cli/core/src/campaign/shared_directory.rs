@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_engine::campaign::Shard;
+use quorate_engine::campaign::from_saved_json;
 use quorate_engine::files;
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +56,7 @@ impl ShardFolder {
 
     /// The `--launch` under which the shard last ran.
     pub(super) fn launch(&self) -> Option<String> {
-        serde_json::from_str(&files::read(&self.0.join(LAUNCH_FILE)).ok()?).ok()
+        from_saved_json(&files::read(&self.0.join(LAUNCH_FILE)).ok()?).ok()
     }
 
     pub(super) fn write_launch(&self, launch: Option<&str>) -> io::Result<()> {
@@ -65,7 +66,7 @@ impl ShardFolder {
     /// How the shard has ended in this launch, or in any if none is named.
     pub(super) fn ending(&self, launch: Option<&str>) -> Option<Ending> {
         let text = files::read(&self.0.join(ENDING_FILE)).ok()?;
-        let ending: Ending = serde_json::from_str(&text).ok()?;
+        let ending: Ending = from_saved_json(&text).ok()?;
         (launch.is_none() || ending.launch.as_deref() == launch).then_some(ending)
     }
 

@@ -92,7 +92,8 @@ pub(crate) fn draw_as(
 }
 
 pub(crate) fn write(file: &Path, out: &Path, content: &[u8], output: &Output) -> Result<(), Error> {
-    fs::write(out, content).map_err(|error| Error::unwritable(out, &error))?;
+    fs::write(out, quorate_history::secrets::known().mask_bytes(content))
+        .map_err(|error| Error::unwritable(out, &error))?;
     if output.is_json() {
         output.json(&json!({ "file": name_of(file), "page": out.display().to_string() }));
     } else {

@@ -29,6 +29,7 @@ use super::doctor::warn_of_host;
 const SWEEP_PAGE: &str = "sweep.html";
 
 pub(crate) fn run(args: &CrashArgs, output: &Output) -> Result<Exit, Error> {
+    quorate_run_core::secret_files::read_for_command(&args.command);
     junit::recording_errors(args.junit.as_deref(), &args.command.join(" "), || {
         let options = args.campaign(output)?;
         let settings = args.settings(&options)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use quorate_engine::campaign::{Case, Failure, Investigation, Signature, Source};
+use quorate_engine::campaign::{Case, Failure, Investigation, Signature, Source, from_saved_json};
 use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
@@ -78,7 +78,7 @@ impl Diagnosis {
 
     pub(super) fn read_beside(repro: &Path) -> Result<Diagnosis, Error> {
         let path = repro.with_file_name(DIAGNOSIS_FILE);
-        let read = files::read(&path).and_then(|text| Ok(serde_json::from_str(&text)?));
+        let read = files::read(&path).and_then(|text| Ok(from_saved_json(&text)?));
         read.map_err(|error| {
             let remedy = format!(
                 "before the fix, run '{} shrink {}', and verify the folder that it writes",

@@ -44,6 +44,7 @@ use super::doctor::warn_of_host;
 const MAX_WANTED_FAILURES: usize = 10;
 
 pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
+    quorate_run_core::secret_files::read_for_command(&args.command);
     if let Some(failure) = &args.verify {
         return verify::run(failure, args, output);
     }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::{CRASH, RUN, assert_has, notes};
 use crate::prerequisites::need_ptrace;
+use crate::secrets::{assert_no_secret, assert_replays};
 
 const TOKEN: &str = "recorded0token0123";
 
@@ -65,6 +66,21 @@ fn a_recording_gives_the_login_the_write_its_changes_and_the_reads() {
         let run = folder.run(&format!("{RUN} --seeds {seeds} --max-failures 1 --no-shrink"));
         assert_has(&run.expect_code(code), parts);
     }
+}
+
+#[test]
+fn the_credentials_of_requests_are_not_saved_and_a_replay_reads_them_again() {
+    require!(need_ptrace());
+    let read = r#"curl localhost:8080/notes -H "X-Api-Key: qzxjvk-of-curl""#;
+    let settings = format!("requests: {{har: visit.har, read: '{read}'}}");
+    let folder = notes("BUG: forget-set", CRASH, &settings);
+    let recording =
+        recording().replace("sesame", "qzxjvk-sesame").replace(TOKEN, "qzxjvk0token0123");
+    folder.write("visit.har", &recording);
+    let run = folder.run(&format!("{RUN} --seeds 3 --max-failures 1 --no-shrink")).expect_code(1);
+    assert_no_secret(&folder, &run);
+    let failure = run.stdout.split_whitespace().find(|word| word.ends_with("/repro.toml"));
+    assert_replays(&folder, failure.expect("the report names its file"), &[]);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::report_steps::ReportSteps;
 use super::shrink::end_of_search;
 use super::{stale_files, twin};
 use crate::campaign::outcome::blame::violation_of;
-use crate::campaign::repro::recorded_to_text;
+use crate::campaign::repro;
 use crate::campaign::subject::{Schedule, Store};
 use crate::campaign::{
     Expected, Failure, FailureKind, Found, Happening, Investigation, Outcome, Program,
@@ -84,20 +84,20 @@ pub fn investigate_failure<S: Schedule>(
             program: program.clone(),
         });
     }
-    let write_original = |hash, recorded: &str| {
+    let write_original = |hash, recorded: &toml::Table| {
         let schedule = found.schedule.saved_in(&artifacts.directory);
-        let text = repro_text(&*schedule, Some(&found.failure), hash, program) + recorded;
-        files::write(&artifacts.repro_full, text.as_bytes())
+        let text = repro_text(&*schedule, Some(&found.failure), hash, program);
+        repro::write(&artifacts.repro_full, &text, recorded)
     };
     stale_files::remove::<S>(&artifacts.directory, Some(&found.failure))?;
     // The schedule is saved even if the process is killed while it shrinks.
-    write_original(None, "")?;
+    write_original(None, &toml::Table::new())?;
     // An undecided history shows no bug in the schedule, so it is not worth shrinking.
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
     let shrunk =
         shrink_schedule(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
-    write_original(shrunk.original_hash, &recorded_to_text(&shrunk.outcome.recorded))?;
+    write_original(shrunk.original_hash, &shrunk.outcome.recorded)?;
     let shrunk = on_clock_of_trace(shrunk);
     let steps = write_shrunk(&artifacts, &shrunk, program)?;
     let Shrunk { schedule, outcome, mut failure, reruns, passing, .. } = shrunk;
@@ -192,7 +192,7 @@ pub fn write_schedule<S: Schedule>(
     let name = found.schedule.run_name().file_name(found.schedule.origin().0);
     let text =
         repro_text(&*found.schedule.saved_in(directory), Some(&found.failure), None, program);
-    files::write(&directory.join(format!("{name}.toml")), text.as_bytes())
+    repro::write(&directory.join(format!("{name}.toml")), &text, &toml::Table::new())
 }
 
 /// Writes a run into a directory: its schedule, its history, its trace, its page, and the subject's
@@ -225,7 +225,7 @@ fn write_hang<S: Schedule>(
 ) -> io::Result<()> {
     stale_files::remove::<S>(directory, Some(failure))?;
     let text = repro_text(&*schedule.saved_in(directory), Some(failure), None, program);
-    files::write(&Artifacts::at::<S>(directory.to_owned()).repro, text.as_bytes())
+    repro::write(&Artifacts::at::<S>(directory.to_owned()).repro, &text, &toml::Table::new())
 }
 
 /// The text of a repro file. A schedule has no `hash` before one of its runs has ended.
@@ -249,8 +249,8 @@ fn write_records<S: Schedule>(
     program: &Program,
 ) -> io::Result<()> {
     let artifacts = Artifacts::at::<S>(directory.to_owned());
-    let repro = repro_text(&*schedule.saved_in(directory), outcome.failure.as_ref(), hash, program);
-    files::write(&artifacts.repro, (repro + &recorded_to_text(&outcome.recorded)).as_bytes())?;
+    let text = repro_text(&*schedule.saved_in(directory), outcome.failure.as_ref(), hash, program);
+    repro::write(&artifacts.repro, &text, &outcome.recorded)?;
     let mut operations = Vec::new();
     history_of(outcome).write(&mut operations)?;
     files::write(&artifacts.history, &operations)?;

@@ -277,7 +277,9 @@ impl Report {
         signature: String,
     ) -> Option<usize> {
         let scenario = &self.scenarios[task.batch];
-        let known = self.failures.iter().position(|finding| finding.signature == signature);
+        // A record may have been read before the files that have its secrets.
+        let is_same = |it: &Finding| quorate_history::secrets::reveal(&it.signature) == signature;
+        let known = self.failures.iter().position(is_same);
         if let Some(position) = known {
             self.failures[position].others.push((scenario.name.clone(), task.seed));
             return known;

@@ -8,6 +8,8 @@ use std::io;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
+use quorate_history::secrets;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -211,7 +213,7 @@ impl Record {
         {
             return Err(RecordError::Version { file, version });
         }
-        let reason = match serde_json::from_str::<Record>(&text) {
+        let reason = match from_saved_json::<Record>(&text) {
             Ok(record) if record.plan.scenarios.len() != record.report.scenarios.len() => {
                 "its plan and its report have other scenarios".to_owned()
             }
@@ -288,6 +290,14 @@ impl Record {
             }
         }
     }
+}
+
+/// Reads JSON that quorate has saved, with the known secrets back in it. The names of tests and
+/// assertions have to match those of the runs to come.
+#[doc(hidden)]
+pub fn from_saved_json<T: DeserializeOwned>(text: &str) -> serde_json::Result<T> {
+    // If a value has changed since, it may need an escape that its reference does not ask for.
+    serde_json::from_str(&secrets::reveal(text)).or_else(|_| serde_json::from_str(text))
 }
 
 fn name(number: u64) -> String {

@@ -3,10 +3,13 @@
 //! A repro file holds the explicit schedule, so it replays even if the generators change.
 
 mod deprecated;
+mod references;
 
+use std::borrow::Cow;
 use std::path::Path;
 use std::{fmt, io};
 
+use quorate_history::secrets;
 use quorate_history::user_text::printable;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
@@ -14,6 +17,7 @@ use thiserror::Error;
 
 #[expect(deprecated, reason = "the released names stay")]
 pub use self::deprecated::{parse, read, to_text};
+use self::references::SecretSources;
 use super::subject::Store;
 use super::{Failure, RunName};
 use crate::document::{self, DocumentError};
@@ -23,6 +27,7 @@ use crate::{Seed, TraceHash, files};
 pub const FORMAT: u32 = 1;
 /// Files that name no subject are those of quorate's scenarios.
 const DEFAULT_SUBJECT: &str = "sim";
+const HEADING: &str = "The complete schedule of one run";
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -35,6 +40,9 @@ struct File<S> {
     /// [`Head`] reads it, and [`recorded_to_text`] writes it.
     #[serde(default, rename = "recorded", skip_serializing)]
     _recorded: IgnoredAny,
+    /// [`Head`] reads it, and [`references::with_references`] writes it.
+    #[serde(default, rename = "secrets", skip_serializing)]
+    _secrets: IgnoredAny,
 }
 
 /// The fields that every version of a repro file has, whatever its subject is.
@@ -55,6 +63,7 @@ pub struct Head {
     #[doc(hidden)]
     #[serde(default)]
     pub recorded: toml::Table,
+    secrets: Option<SecretSources>,
 }
 
 /// The fields that schedules of all subjects have.
@@ -182,28 +191,44 @@ impl Expected {
     }
 }
 
-/// The text of a schedule's repro file.
+/// The text of a schedule's repro file. It has references in place of the known secrets.
 ///
 /// # Panics
 /// If the schedule does not fit into a TOML document.
 pub fn encode<S: Store + Serialize>(schedule: &S, expected: &Expected) -> String {
     let subject = S::SUBJECT.to_owned();
     let expected = expected.clone();
-    let file = File { format: FORMAT, subject, expected, schedule, _recorded: IgnoredAny };
+    let file = File {
+        format: FORMAT,
+        subject,
+        expected,
+        schedule,
+        _recorded: IgnoredAny,
+        _secrets: IgnoredAny,
+    };
     let body = toml::to_string(&file);
     let (scenario, _) = schedule.origin();
     let name = schedule.run_name();
-    let scenario = printable(scenario).replace('\n', " ");
-    format!(
-        "# The complete schedule of one run: scenario {scenario}, {name}.\n\
+    let scenario = printable(&secrets::mask(scenario)).replace('\n', " ");
+    references::with_references(&format!(
+        "# {HEADING}: scenario {scenario}, {name}.\n\
          # Run it again with: {}\n{}",
         schedule.replay_command(Path::new("THIS-FILE")),
         body.expect("a schedule fits into a TOML document")
-    )
+    ))
 }
 
-/// The end of a repro file, with [what its run has noted](super::Outcome::recorded).
-pub(super) fn recorded_to_text(recorded: &toml::Table) -> String {
+/// Saves the text of a schedule, followed by [what its run has noted](super::Outcome::recorded).
+pub(super) fn write(path: &Path, text: &str, recorded: &toml::Table) -> io::Result<()> {
+    let recorded = recorded_to_text(recorded);
+    // A subject may have a format of its own.
+    match text.starts_with(&format!("# {HEADING}")) {
+        true => files::write_masked(path, format!("{text}{}", secrets::mask(&recorded)).as_bytes()),
+        false => files::write(path, format!("{text}{recorded}").as_bytes()),
+    }
+}
+
+fn recorded_to_text(recorded: &toml::Table) -> String {
     if recorded.is_empty() {
         return String::new();
     }
@@ -247,7 +272,7 @@ fn decode_at<S: Store + DeserializeOwned>(
         return refuse("", "the file is empty".to_owned(), remedy);
     }
     // The versions are read first, since a later version may well have other fields.
-    let Head { format, subject, schedule, .. } = document::read(file, text)?;
+    let Head { format, subject, schedule, secrets: sources, .. } = document::read(file, text)?;
     if subject != S::SUBJECT {
         let what = format!("this is a run of '{subject}', and one of '{}' is needed", S::SUBJECT);
         return refuse("subject", what, "replay it with the program that wrote it");
@@ -265,7 +290,16 @@ fn decode_at<S: Store + DeserializeOwned>(
             return refuse(path, what, "replay it with the version that wrote it");
         }
     }
-    document::read(file, text).map(|file: File<S>| (file.schedule.read_from(path), file.expected))
+    let mut text = Cow::Borrowed(text);
+    if let Some(sources) = sources {
+        S::read_secrets(path, &text, &sources.files);
+        if let Some((what, remedy)) = sources.lack() {
+            return refuse("secrets.needed", what, &remedy);
+        }
+        sources.restore();
+        text = references::with_values(&text).into();
+    }
+    document::read(file, &text).map(|file: File<S>| (file.schedule.read_from(path), file.expected))
 }
 
 pub(super) fn default_subject() -> String {

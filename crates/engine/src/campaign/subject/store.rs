@@ -1,6 +1,7 @@
 //! How a schedule is named and saved.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
@@ -59,6 +60,10 @@ pub trait Store: Clone {
     fn read_from(self, _file: &Path) -> Self {
         self
     }
+
+    /// Learns the secrets of the files that a repro file names, before its `text` becomes a schedule.
+    #[doc(hidden)]
+    fn read_secrets(_repro: &Path, _text: &str, _files: &BTreeMap<String, String>) {}
 
     /// The command that replays the schedule's file.
     fn replay_command(&self, file: &Path) -> String {

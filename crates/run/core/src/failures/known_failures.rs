@@ -168,13 +168,14 @@ pub(crate) fn matches_whole(pattern: &str, text: &str) -> bool {
     Regex::new(&format!("^{expression}$")).is_ok_and(|regex| regex.is_match(text))
 }
 
-/// A pattern for a line with any numbers, and with any text where it was shortened.
+/// A pattern for a line with any numbers, and with any text where it was shortened or has a secret.
 pub(crate) fn pattern_for(line: &str) -> String {
     static VALUE: LazyLock<Regex> = LazyLock::new(|| Regex::new(NUMBERS).expect("it is valid"));
     let pattern_for_word = |word: &str| match word.contains('…') {
         true => "*".to_owned(),
         false => VALUE.replace_all(word, "#").replace('*', r"\*"),
     };
+    let line = quorate_history::secrets::known().hide(line, "…");
     Vec::from_iter(line.split(' ').map(pattern_for_word)).join(" ")
 }
 

@@ -1,8 +1,9 @@
 //! The values that the caller's variables have for a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_history::Error;
+use quorate_history::secrets::{self, labels_in, variable_of};
 
 use super::Plan;
 
@@ -31,14 +32,38 @@ impl Plan {
         self.front_end.inherited().into_iter().flat_map(|it| it.open_names()).cloned().collect()
     }
 
-    /// Writes the caller's value of one of those into the plan.
+    /// The variables that a replay needs, since a repro file only refers to their values.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn secret_variables(&self) -> Vec<String> {
+        let labels = self.secret_labels();
+        Vec::from_iter(BTreeSet::from_iter(labels.iter().map(|it| variable_of(it).to_owned())))
+    }
+
+    fn secret_labels(&self) -> Vec<String> {
+        let text = serde_json::to_string(self).unwrap_or_default();
+        let masked = secrets::known().mask_in_plan(&text).into_owned();
+        labels_in(&masked).into_iter().map(str::to_owned).collect()
+    }
+
+    /// Writes the value of one of either kind into the plan.
     ///
     /// # Errors
     /// If the run does not inherit that variable.
     #[doc(hidden)]
     pub fn keep_variable(&mut self, name: &str) -> Result<(), Error> {
         let value = self.value_of_caller(name);
+        let known = secrets::known();
+        let labels = self.secret_labels();
+        let own = labels.iter().filter(|label| variable_of(label) == name);
+        let referred = Vec::from_iter(own.filter_map(|label| known.value(label)));
+        for text in referred.iter().copied().chain(value.as_deref()) {
+            secrets::learn(|known| known.store_in_plans(text));
+        }
         let inherited = self.front_end.inherited_mut().filter(|it| it.names.contains(name));
+        if inherited.is_none() && !referred.is_empty() {
+            return Ok(());
+        }
         let inherited = inherited.ok_or_else(|| {
             let what = format!("the run takes no variable {name:?} from its caller");
             Error::with_remedy(what, "give --env only the name of a variable that a test inherits")

@@ -174,7 +174,8 @@ impl Recording {
         let is_of_history =
             outcome.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History);
         let signature = outcome.signature().map(|signature| signature.to_string());
-        is_of_history || self.signature.is_none() || self.signature == signature
+        let recorded = self.signature.as_deref().map(quorate_history::secrets::reveal);
+        is_of_history || recorded.is_none() || recorded.as_deref() == signature.as_deref()
     }
 
     /// The files whose contents the run has read.

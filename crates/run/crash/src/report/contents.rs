@@ -1,14 +1,18 @@
 //! Shows a version of a file in one line.
 
 use std::fmt;
+use std::ops::Range;
 
 use quorate_engine::judge::text::plural;
+use quorate_history::secrets::{self, assignments};
 use serde::{Deserialize, Serialize};
 
 /// With its label and its length, such an excerpt fits 100 columns.
 const MAX_COLUMNS: usize = 60;
 /// An excerpt begins at least so many bytes before the first difference.
 const CONTEXT_BYTES: usize = 8;
+/// A secret that reaches into an excerpt has its name and its end within this distance.
+const SEARCHED_BYTES: usize = 4096;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Contents {
@@ -36,7 +40,9 @@ impl Contents {
         let start = if same < 2 * CONTEXT_BYTES { 0 } else { same - CONTEXT_BYTES };
         // Zeros within a damaged text are best seen as a part of that text.
         let as_text = is_text(before) && is_text(expected);
-        versions.map(|version| Some(Contents::new(version?, start, as_text)))
+        let near = start.saturating_sub(SEARCHED_BYTES)..start + SEARCHED_BYTES;
+        let hidden = without_secrets([before, expected, found], &near);
+        std::array::from_fn(|at| versions[at].map(|_| Contents::new(&hidden[at], start, as_text)))
     }
 
     fn new(all: &[u8], start: usize, as_text: bool) -> Contents {
@@ -89,6 +95,37 @@ impl fmt::Display for Contents {
         }
         f.write_str(if self.end < self.bytes { "…" } else { "" })
     }
+}
+
+/// The versions with a star for each byte of a secret, so that all offsets stay. These are the user's
+/// real files, which may have secrets that nothing else has.
+fn without_secrets(versions: [&[u8]; 3], near: &Range<usize>) -> [Vec<u8>; 3] {
+    // A version that ends before the excerpt of the others is shown from its beginning.
+    let parts_of = |all: &[u8]| {
+        [&(0..SEARCHED_BYTES), near].map(|it| it.start.min(all.len())..it.end.min(all.len()))
+    };
+    let mut known = secrets::known().copy();
+    for all in versions {
+        for part in parts_of(all) {
+            let text = String::from_utf8_lossy(&all[part]);
+            assignments(&text).iter().for_each(|(name, value)| known.add(name, None, value, true));
+            if text.contains("PRIVATE KEY") {
+                known.add("key", None, &text, true);
+            }
+        }
+    }
+    let mut hidden = versions.map(<[u8]>::to_vec);
+    for all in versions {
+        for part in parts_of(all) {
+            let found = known.find(&all[part.clone()]).into_iter().flatten();
+            for at in found.map(|offset| part.start + offset) {
+                // A damaged version may have only a piece of the secret, at the same place.
+                let same = hidden.iter_mut().filter_map(|it| it.get_mut(at));
+                same.filter(|byte| **byte == all[at]).for_each(|byte| *byte = b'*');
+            }
+        }
+    }
+    hidden
 }
 
 fn escaped(character: char) -> String {

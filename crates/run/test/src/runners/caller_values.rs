@@ -2,12 +2,16 @@
 //!
 //! A wrapper expands `$TOKEN` before the recorder sees it. So the value is turned back into a
 //! reference. That names a copy of the variable, since a wrapper may change or remove the original.
+//!
+//! A secret from elsewhere, such as a file `.env`, gets a variable too. The test's command sets
+//! that, and a repro file has only a reference to the value.
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use quorate_history::secrets;
 use quorate_run_core::front_ends::caller::shell_line;
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
 
@@ -16,11 +20,14 @@ use crate::frameworks;
 /// Shorter values, such as `true` or `pytest`, occur by chance, and a replay would lose those words.
 const MIN_VALUE_BYTES: usize = 8;
 const COPY_PREFIX: &str = "QUORATE_CALLER_";
+const SECRET_PREFIX: &str = "QUORATE_SECRET_";
 
 pub(super) struct CallerValues {
     values: BTreeMap<String, String>,
     /// The names to which there are references.
     used: RefCell<BTreeSet<String>>,
+    /// The values of the variables that stand for other secrets, by their names.
+    secrets: RefCell<BTreeMap<String, String>>,
 }
 
 impl CallerValues {
@@ -38,7 +45,7 @@ impl CallerValues {
                 values.insert(name, value);
             }
         }
-        CallerValues { values, used: RefCell::default() }
+        CallerValues { values, used: RefCell::default(), secrets: RefCell::default() }
     }
 
     /// A text as one word for a shell in `directory`.
@@ -48,17 +55,36 @@ impl CallerValues {
             (!is_in_path(value, text, directory)).then_some((Reverse(value.len()), name, parts))
         });
         let Some((_, name, (before, after))) = found.min() else {
-            return shell_line(&[text.to_owned()]);
+            return self.word_without_secrets(text);
         };
         self.used.borrow_mut().insert(name.clone());
         let [before, after] = [before, after].map(|part| self.word(part, directory));
         format!("{before}\"${COPY_PREFIX}{name}\"{after}")
     }
 
+    fn word_without_secrets(&self, text: &str) -> String {
+        let known = secrets::known();
+        let Some(range) = known.find(text.as_bytes()).into_iter().next() else {
+            return shell_line(&[text.to_owned()]);
+        };
+        let secret = &text[range.clone()];
+        // The name goes into a script that is named by its contents, so it must not depend on the
+        // order in which a runner has started its programs.
+        let name = format!("{SECRET_PREFIX}{:08x}", crc32c::crc32c(known.mask(secret).as_bytes()));
+        self.secrets.borrow_mut().insert(name.clone(), secret.to_owned());
+        let before = shell_line(&[text[..range.start].to_owned()]);
+        format!("{before}\"${name}\"{}", self.word_without_secrets(&text[range.end..]))
+    }
+
     /// The beginning of a line for the shell, which makes the copies for all words so far.
     pub(super) fn setup(&self) -> String {
         let copy = |name: &String| format!("export {COPY_PREFIX}{name}=\"${name}\"; ");
-        String::from_iter(self.used.borrow().iter().map(copy))
+        let set = |(name, value): (&String, &String)| {
+            format!("export {name}='{}'; ", value.replace('\'', r"'\''"))
+        };
+        String::from_iter(
+            self.used.borrow().iter().map(copy).chain(self.secrets.borrow().iter().map(set)),
+        )
     }
 }
 

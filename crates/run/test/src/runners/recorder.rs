@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_history::Error;
+use quorate_history::{Error, secrets};
 use quorate_linux::host_check::require_executable_folder;
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 use quorate_run_core::plan::inherited_variables::is_set_by_shell;
@@ -184,15 +184,17 @@ pub(super) fn keep_script(script: &str, build: &Build<'_>) -> io::Result<String>
 
 /// A runner extends variables such as `PATH`. The caller's part of the value stays with the caller.
 pub(super) fn assignment(name: &str, value: &str, build: &Build<'_>) -> String {
+    let is_of_manifest = MANIFEST_PREFIXES.iter().any(|it| name.starts_with(*it));
+    if !is_of_manifest {
+        secrets::learn(|known| known.add_variable_of_program(name, value));
+    }
     let inherited = build.variable(name).filter(|it| !it.is_empty() && is_shell_name(name));
     match inherited.and_then(|inherited| value.split_once(&inherited)) {
         Some((before, after)) => {
             let before = build.saved_line(&[format!("{name}={before}")]);
             format!("{before}\"${name}\"{}", build.saved_line(&[after.to_owned()]))
         }
-        None if MANIFEST_PREFIXES.iter().any(|it| name.starts_with(*it)) => {
-            shell_line(&[format!("{name}={value}")])
-        }
+        None if is_of_manifest => shell_line(&[format!("{name}={value}")]),
         None => build.saved_line(&[format!("{name}={value}")]),
     }
 }

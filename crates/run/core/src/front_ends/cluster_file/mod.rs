@@ -22,6 +22,7 @@ pub(crate) use self::toml_tables::ClusterFile;
 use crate::cluster::{Cluster, Description};
 use crate::plan::project_folder::{resolved, way_between};
 use crate::plan::{FrontEnd, Plan, RunSetup};
+use crate::secret_files::{self, Kind};
 use crate::shrinking;
 
 /// Nodes that run commands, and must not end.
@@ -95,6 +96,8 @@ impl Cluster {
             Some(_) => way_between(&directory, &folder).join(file_name),
             None => file_name.into(),
         };
+        secret_files::read_env_files(&directory);
+        secret_files::read(&directory, path, Kind::Text);
         let mut cluster = Cluster::new(description, planner, text, directory, &way_to_file);
         cluster.warnings = warnings;
         Ok(cluster)

@@ -9,6 +9,7 @@ mod networks;
 mod requests;
 #[cfg(test)]
 mod schema_tests;
+mod secrets;
 mod services;
 mod settings;
 mod upgrade;
@@ -90,6 +91,7 @@ impl ComposeFiles<'_> {
             let remedy = "add one to `services`, or enable a profile with --profile";
             return Err(Place::whole(&project.files[0]).problem("no service would run", remedy));
         }
+        secrets::learn(&project);
         Ok(project)
     }
 }

@@ -4,6 +4,7 @@ use quorate_compose::{Entry, Node, Place, Problem, Project, Protocol, Service, V
 use quorate_engine::Nanos;
 
 use crate::cluster::require_known;
+use crate::secret_files::{self, Kind};
 use crate::workloads::requests::http::Url;
 use crate::workloads::requests::{Mistake, Request, Requests, curl, har, shell};
 
@@ -82,6 +83,10 @@ fn commands(text: &str, place: &Place, project: &Project) -> Result<Vec<Request>
         let which = if all.len() > 1 { format!("in command {number}, ") } else { String::new() };
         let problem = |[what, remedy]: Mistake| place.problem(format!("{which}{what}"), remedy);
         let request = curl::read(words, &project.directory).map_err(problem)?;
+        // curl takes a body or headers from a file, if its name follows an `@`.
+        for (_, name) in words.iter().filter_map(|word| word.split_once('@')) {
+            secret_files::read(&project.directory, &project.directory.join(name), Kind::Text);
+        }
         let url = Url::split(&request.url);
         if url.is_local() && !is_published(project, url.port()) {
             return Err(problem([
@@ -105,6 +110,7 @@ fn add_recording(
         let remedy = "name a HAR file, from the folder of the Compose file on";
         place.problem(format!("cannot read {name}: {error}"), remedy)
     })?;
+    secret_files::read(&project.directory, &path, Kind::Har);
     let is_own = |url: &Url| match url.is_local() {
         true => is_published(project, url.port()),
         false => project.services.iter().any(|it| is_called(it, url.host())),

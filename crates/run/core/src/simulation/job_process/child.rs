@@ -42,14 +42,25 @@ fn serve() -> io::Result<()> {
     let for_samples = socket.try_clone()?;
     status_samples::send_to(Box::new(move |status| _ = send(&for_samples, status)));
     let mut runner = Runner::default();
+    let mut adopted = None;
     for line in lines {
-        let request = serde_json::from_str(&line)?;
+        let request: Request = serde_json::from_str(&line)?;
+        if adopted.as_ref() != Some(&request.secrets) {
+            adopt(adopted.insert(request.secrets.clone()));
+        }
         let reply = closed.scope(|| answer(&mut runner, request));
         if closed.is_due() || send(&socket, &reply).is_err() {
             break;
         }
     }
     Ok(())
+}
+
+fn adopt(list: &[(String, String, bool)]) {
+    quorate_history::secrets::learn(|known| {
+        *known = quorate_history::secrets::Secrets::default();
+        list.iter().for_each(|(label, text, is_secret)| known.add(label, None, text, *is_secret));
+    });
 }
 
 /// Returns the socket's lines, and a cancellation that is due once it is closed.
@@ -70,7 +81,7 @@ fn read_in_background(socket: UnixStream) -> io::Result<(mpsc::Receiver<String>,
     Ok((lines, Cancellation::when(move || is_closed.load(Relaxed))))
 }
 
-fn answer(runner: &mut Runner, Request { plan, run, jobs, processor }: Request) -> Reply {
+fn answer(runner: &mut Runner, Request { plan, run, jobs, processor, .. }: Request) -> Reply {
     share_among_jobs(jobs);
     ProcessorClaim::prefer(processor);
     let result = runner.execute(&plan, run).map_err(|error| (error.what, error.remedy));

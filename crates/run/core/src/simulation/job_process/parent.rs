@@ -123,7 +123,9 @@ impl JobProcess {
     fn ask(&mut self, plan: &Arc<Plan>, run: &RunRequest, jobs: usize) -> io::Result<Reply> {
         let claim = ProcessorClaim::least_used();
         let processor = claim.as_ref().map(ProcessorClaim::processor);
-        let request = Request { plan: Arc::clone(plan), run: run.clone(), jobs, processor };
+        let secrets = quorate_history::secrets::known().list().to_vec();
+        let request =
+            Request { plan: Arc::clone(plan), run: run.clone(), jobs, processor, secrets };
         send(self.socket.get_ref(), &request)?;
         let live_run = LiveRun::begin();
         let mut line = self.read_line()?;

@@ -1,0 +1,187 @@
+//! Finds the secrets in a user's files, so that no result has them.
+//!
+//! A repro file names the files that had some. A replay reads them in the same way, and so gets the
+//! values that its plan refers to.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use percent_encoding::percent_decode_str;
+use quorate_engine::files;
+use quorate_history::secrets::{self, assignments, is_secret, is_secret_by_name};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::way_between;
+
+/// Wrappers take variables from these, and hand them to the tests.
+const FILES_OF_WRAPPERS: [&str; 8] = [
+    "GNUmakefile",
+    "Makefile",
+    "makefile",
+    "package.json",
+    "tox.ini",
+    "pyproject.toml",
+    ".npmrc",
+    ".cargo/config.toml",
+];
+/// These have values that are meant for everybody.
+const ENDINGS_OF_TEMPLATES: [&str; 4] = [".example", ".sample", ".template", ".dist"];
+/// A larger file is data, or a program.
+const MAX_TEXT_BYTES: u64 = 1 << 20;
+const MAX_SECRET_BYTES: usize = 1 << 14;
+
+/// How a file has its secrets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// As variables, like `.env`.
+    Variables,
+    /// Each after a name that gives it away.
+    Text,
+    /// In the requests that a browser has recorded.
+    Har,
+    /// The whole file is one.
+    Secret,
+}
+
+impl Kind {
+    const ALL: [Kind; 4] = [Kind::Variables, Kind::Text, Kind::Har, Kind::Secret];
+
+    fn name(self) -> &'static str {
+        match self {
+            Kind::Variables => "variables",
+            Kind::Text => "text",
+            Kind::Har => "har",
+            Kind::Secret => "secret",
+        }
+    }
+}
+
+/// Reads what a command in the current folder may take its secrets from.
+pub fn read_for_command(words: &[String]) {
+    let here = Path::new(".");
+    read_env_files(here);
+    let scripts = words.iter().map(String::as_str).filter(|word| is_script(word.as_ref()));
+    for name in FILES_OF_WRAPPERS.into_iter().chain(scripts) {
+        read(here, name.as_ref(), Kind::Text);
+    }
+}
+
+fn is_script(path: &Path) -> bool {
+    let is_of_shell = |text: String| {
+        text.lines().next().is_some_and(|it| it.starts_with("#!") && it.ends_with("sh"))
+    };
+    path.extension().is_some_and(|it| it == "sh" || it == "mk")
+        || text_of(path, Kind::Text).is_some_and(is_of_shell)
+}
+
+/// Reads `.env` and its like in a folder, which programs often load by themselves.
+pub(crate) fn read_env_files(folder: &Path) {
+    let mut names = files::names(folder).unwrap_or_default();
+    names.retain(|name| name.starts_with(".env") || name.ends_with(".env"));
+    names.retain(|name| !ENDINGS_OF_TEMPLATES.iter().any(|it| name.ends_with(it)));
+    names.sort();
+    names.iter().for_each(|name| read(folder, &folder.join(name), Kind::Variables));
+}
+
+/// Reads a file, which a repro file is to name by the way to it from `folder`.
+pub(crate) fn read(folder: &Path, path: &Path, kind: Kind) {
+    read_as(&way_between(folder, path).to_string_lossy(), path, kind);
+}
+
+/// Reads the files that a repro file with this text names.
+pub(crate) fn read_for_replay(repro: &Path, text: &str, files: &BTreeMap<String, String>) {
+    #[derive(Default, Deserialize)]
+    struct Repro {
+        schedule: Folders,
+    }
+    #[derive(Default, Deserialize)]
+    struct Folders {
+        directory: PathBuf,
+        origin: Option<PathBuf>,
+    }
+    let Folders { directory, origin } = toml::from_str::<Repro>(text).unwrap_or_default().schedule;
+    let repro = std::path::absolute(repro).unwrap_or_default();
+    // A test's program may start in a folder below that of its command.
+    let project = crate::plan::project_folder::resolved(&repro.with_file_name(directory));
+    let starts = [Some(project), std::env::current_dir().ok(), origin, Some(repro)];
+    let starts = Vec::from_iter(starts.into_iter().flatten());
+    let folders =
+        starts.iter().map(PathBuf::as_path).chain(starts.iter().flat_map(|it| it.ancestors()));
+    for (name, kind) in files {
+        let path = folders.clone().map(|folder| folder.join(name)).find(|path| path.is_file());
+        if let Some((path, kind)) = path.zip(Kind::ALL.into_iter().find(|it| it.name() == kind)) {
+            read_as(name, &path, kind);
+        }
+    }
+}
+
+fn read_as(file: &str, path: &Path, kind: Kind) {
+    let Some(text) = text_of(path, kind) else { return };
+    let variables = (kind == Kind::Variables).then(|| variables_of(path)).flatten();
+    let mut found = Vec::new();
+    match kind {
+        Kind::Variables if variables.is_some() => {}
+        Kind::Har => {
+            let har: Value = serde_json::from_str(&text).unwrap_or_default();
+            let entries = har["log"]["entries"].as_array().into_iter().flatten();
+            entries.for_each(|entry| add_of_request(&entry["request"], &mut found));
+        }
+        Kind::Secret if text.len() <= MAX_SECRET_BYTES && is_secret_by_name("secret", &text) => {
+            let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+            found.push((name, text.trim().to_owned()));
+        }
+        _ => add_assignments(&text, &mut found),
+    }
+    let variables = variables.unwrap_or_default();
+    if variables.is_empty() && found.is_empty() {
+        return;
+    }
+    secrets::learn(|known| {
+        for (name, value) in &variables {
+            known.add(name, Some(file), value, is_secret(name, value));
+        }
+        found.iter().for_each(|(name, value)| known.add(name, Some(file), value, true));
+        known.add_file(file, kind.name());
+    });
+}
+
+fn text_of(path: &Path, kind: Kind) -> Option<String> {
+    // To read a named pipe would take its contents away, or never end.
+    let size = path.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
+    (size <= MAX_TEXT_BYTES || kind == Kind::Har).then(|| files::read(path).ok())?
+}
+
+/// `None` if Compose would refuse the file. A shell may still read it.
+fn variables_of(path: &Path) -> Option<BTreeMap<String, String>> {
+    let all = std::env::vars_os();
+    let outer = all.filter_map(|(name, it)| name.into_string().ok().zip(it.into_string().ok()));
+    quorate_compose::variables_of(path, &outer.collect()).ok()
+}
+
+fn add_assignments(text: &str, found: &mut Vec<(String, String)>) {
+    for (name, value) in assignments(text) {
+        found.push((name.to_owned(), value.to_owned()));
+        // A server decodes the values of a form or a query.
+        let decoded = percent_decode_str(value).decode_utf8_lossy();
+        if decoded != value && is_secret_by_name(name, &decoded) {
+            found.push((name.to_owned(), decoded.into_owned()));
+        }
+    }
+}
+
+/// Headers, parameters and the fields of forms are objects with a `name` and a `value`.
+fn add_of_request(part: &Value, found: &mut Vec<(String, String)>) {
+    match part {
+        Value::String(text) => add_assignments(text, found),
+        Value::Array(items) => items.iter().for_each(|item| add_of_request(item, found)),
+        Value::Object(fields) => match part["name"].as_str().zip(part["value"].as_str()) {
+            Some((name, value)) if is_secret_by_name(name, value) => {
+                let bare = ["Bearer ", "Basic "].iter().find_map(|it| value.strip_prefix(it));
+                found.push((name.to_owned(), bare.unwrap_or(value).to_owned()));
+            }
+            _ => fields.values().for_each(|field| add_of_request(field, found)),
+        },
+        _ => {}
+    }
+}

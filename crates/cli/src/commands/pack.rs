@@ -121,7 +121,7 @@ fn texts(paths: &[PathBuf]) -> Vec<String> {
 /// A name that the run lacks is no error, since one script packs on machines that differ, and a CI
 /// job gets no second try.
 fn variables_to_include(args: &PackArgs, plan: &Plan, output: &Output) -> Vec<String> {
-    let mut names = plan.inherited_variables();
+    let mut names = plan.needed_variables();
     for name in args.env.iter().filter(|name| !names.contains(name)) {
         output.warning(format_args!(
             "--env {} has no effect, since the run takes no such variable from its caller",

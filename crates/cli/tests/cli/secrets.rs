@@ -95,6 +95,13 @@ fn a_command_refers_to_its_secret_unless_that_is_to_be_stored() {
     assert_replays(&folder, "out/sh-1", &variables);
     assert_needs(folder.run("replay out/sh-1"), "TOKEN");
 
+    let packed = run_with(&folder, "pack out/sh-1 --machine-env --out a.tar.gz", &variables);
+    assert!(packed.stderr.contains("--env TOKEN"), "{packed}");
+    assert_needs(folder.run("replay a.tar.gz"), "TOKEN");
+    run_with(&folder, "pack out/sh-1 --machine-env --env TOKEN --out b.tar.gz", &variables)
+        .expect_code(0);
+    folder.run("replay b.tar.gz").expect_code(1);
+
     test("--env TOKEN");
     assert!(folder.run("replay out/sh-1").stdout.contains("trace    the same"));
     assert!(!folder.read("out/sh-1/output.log").contains(WORD));

@@ -210,9 +210,7 @@ impl<'a> Divergence<'a> {
 
 /// Names the variables whose values come from whoever replays, so that no recording shows a change.
 fn unstored_values(plan: &Plan) -> Option<String> {
-    let mut names = [plan.inherited_variables(), plan.secret_variables()].concat();
-    names.sort();
-    names.dedup();
+    let names = plan.needed_variables();
     let which = match names.len() {
         0 => return None,
         1..=MAX_VARIABLES_LISTED => printable(&names.join(" or ")).into_owned(),

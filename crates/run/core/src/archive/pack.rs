@@ -17,6 +17,7 @@ use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
 use tempfile::NamedTempFile;
 
 use super::audience::{Audience, Audiences};
+use super::credentials::is_unguessable;
 use super::machine::Machine;
 use super::manifest::{Entry, FORMAT, FORMAT_WITH_IMAGES, Manifest};
 use super::masked_files::{Candidates, Mask, Masking, secrets_of};
@@ -119,7 +120,7 @@ pub fn try_pack(
     Ok(Packed {
         names: contents.names - files.len(),
         files,
-        needed_variables: plan.inherited_variables(),
+        needed_variables: plan.needed_variables(),
         masked: shown(masks.iter().map(|it| it.member).collect()),
         with_credentials: shown(with_credentials),
         listed: contents.listed,
@@ -135,7 +136,15 @@ fn known_secrets(images: &[(&str, Arc<Image>)], allowed: &Allowed) -> BTreeSet<S
     let variables =
         of_caller.chain(of_images).filter(|(name, _)| !allowed.variables.contains(name));
     let lines = String::from_iter(variables.map(|(name, value)| format!("{name}={value}\n")));
-    BTreeSet::from_iter(secrets_of(Path::new("variables"), lines.as_bytes()))
+    let mut secrets = BTreeSet::from_iter(secrets_of(Path::new("variables"), lines.as_bytes()));
+    // Some are known only by their looks. Those of files are found with their files.
+    let known = quorate_history::secrets::known();
+    let of_variables = known.list().iter().filter(|(label, value, is_secret)| {
+        let is_kept_back = !label.contains('@') && !allowed.variables.contains(label);
+        *is_secret && is_kept_back && is_unguessable(value)
+    });
+    secrets.extend(of_variables.map(|(_, value, _)| value.clone()));
+    secrets
 }
 
 fn require_trace(archive: &Path, outcome: &Outcome) -> Result<(), Error> {

@@ -32,12 +32,13 @@ impl Plan {
         self.front_end.inherited().into_iter().flat_map(|it| it.open_names()).cloned().collect()
     }
 
-    /// The variables that a replay needs, since a repro file only refers to their values.
+    /// Those, and the variables to whose values a repro file only refers.
     #[doc(hidden)]
     #[must_use]
-    pub fn secret_variables(&self) -> Vec<String> {
-        let labels = self.secret_labels();
-        Vec::from_iter(BTreeSet::from_iter(labels.iter().map(|it| variable_of(it).to_owned())))
+    pub fn needed_variables(&self) -> Vec<String> {
+        let mut names = BTreeSet::from_iter(self.inherited_variables());
+        names.extend(self.secret_labels().iter().map(|label| variable_of(label).to_owned()));
+        Vec::from_iter(names)
     }
 
     fn secret_labels(&self) -> Vec<String> {

@@ -109,3 +109,20 @@ fn a_password_that_the_repository_has_is_no_reason_to_refuse() {
     let (summary, _) = pack(&folder, "");
     assert!(summary["with_credentials"].to_string().contains("test.env"), "{summary}");
 }
+
+#[test]
+fn a_secret_of_the_command_is_masked_or_else_left_to_the_receiver() {
+    let folder = require!(repository(&[]));
+    for (line, needed) in [(":", "[]"), ("echo $1 > sent", r#"["DEPLOY_TOKEN"]"#)] {
+        shell(&folder, "rm -rf out");
+        folder.write("test.sh", &format!("{line}; exit 1"));
+        quorate(&folder, "test --seed 1 --no-shrink -- sh test.sh made-up-31415926").expect_code(1);
+        let packed = quorate(&folder, "pack out/sh-1 --machine-env --format json").expect_code(0);
+        assert_eq!(packed.json_lines()[0]["needed_variables"].to_string(), needed);
+        shell(&folder, "gunzip <out/sh-1.tar.gz >out/a.tar; ! grep -q made-up-31415926 out/a.tar");
+        folder.run("replay out/a.tar").expect_code(if needed == "[]" { 1 } else { 2 });
+    }
+    quorate(&folder, "pack out/sh-1 --machine-env --env DEPLOY_TOKEN --out out/b.tar.gz")
+        .expect_code(0);
+    assert_same_run(folder.run("replay out/b.tar.gz"));
+}

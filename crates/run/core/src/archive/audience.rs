@@ -42,6 +42,11 @@ impl Audiences {
         }
     }
 
+    /// For a path from the project's folder.
+    pub(super) fn is_tracked(&self, path: &Path) -> bool {
+        self.project.join(path).canonicalize().is_ok_and(|it| self.tracked.contains(&it))
+    }
+
     /// For a path of the host, without links.
     pub(super) fn of(&self, path: &Path) -> Audience {
         // A container's project often lies in `/usr/src`.

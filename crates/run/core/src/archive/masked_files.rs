@@ -13,7 +13,7 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use memchr::memmem;
+use quorate_history::secrets::Secrets;
 
 use super::audience::{Audience, source_of};
 use super::credentials::{Kind, credentials_in, is_unguessable, values_in};
@@ -63,7 +63,7 @@ impl Candidates {
     /// `secrets` are the values that are known to be secret, wherever they occur.
     pub(super) fn among(
         members: &[Member],
-        mut secrets: BTreeSet<String>,
+        mut secrets: Secrets,
         is_allowed: impl Fn(&Member) -> bool,
     ) -> io::Result<Candidates> {
         let mut candidates = Candidates::default();
@@ -90,8 +90,10 @@ impl Candidates {
             }
             credentials.extend(found.into_iter().map(mask));
             if member.audience == Audience::Private {
-                secrets.extend(secrets_of(&member.shown, head));
-                secrets.extend(secrets_of_source(&member.real).unwrap_or_default());
+                let of_source = secrets_of_source(&member.real).unwrap_or_default();
+                for secret in secrets_of(&member.shown, head).into_iter().chain(of_source) {
+                    secrets.add("credential", None, &secret, true);
+                }
             }
         }
         credentials.extend(occurrences(&secrets, members)?);
@@ -136,7 +138,7 @@ impl Candidates {
 }
 
 /// Those credentials of a file that can be recognised in any other.
-pub(super) fn secrets_of(path: &Path, contents: &[u8]) -> Vec<String> {
+fn secrets_of(path: &Path, contents: &[u8]) -> Vec<String> {
     let values = credentials_in(path, contents).into_iter().map(|range| &contents[range]);
     let texts = values.filter_map(|it| str::from_utf8(it).ok());
     texts.filter(|it| is_unguessable(it)).map(str::to_owned).collect()
@@ -149,14 +151,17 @@ fn secrets_of_source(compiled: &Path) -> Option<Vec<String>> {
 }
 
 /// A build may have copied a secret into any file, even into a program.
-fn occurrences(secrets: &BTreeSet<String>, members: &[Member]) -> io::Result<Vec<Mask>> {
+fn occurrences(secrets: &Secrets, members: &[Member]) -> io::Result<Vec<Mask>> {
     let mut found = Vec::new();
-    for (position, member) in members.iter().enumerate().filter(|_| !secrets.is_empty()) {
+    for (position, member) in members.iter().enumerate().filter(|_| !secrets.list().is_empty()) {
         let contents = std::fs::read(&member.real)?;
-        for secret in secrets {
-            let starts = memmem::find_iter(&contents, secret);
-            found.extend(starts.map(|at| Mask { member: position, range: at..at + secret.len() }));
-        }
+        let mut ranges = secrets.find(&contents);
+        // A library may have a weak password among its words by chance.
+        ranges.retain(|it| {
+            member.audience == Audience::Private
+                || is_unguessable(&String::from_utf8_lossy(&contents[it.clone()]))
+        });
+        found.extend(ranges.into_iter().map(|range| Mask { member: position, range }));
     }
     Ok(found)
 }

@@ -11,16 +11,16 @@ use flate2::write::GzEncoder;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _};
 use quorate_engine::campaign::{Expected, Outcome, Program};
 use quorate_history::Error;
+use quorate_history::secrets::{self, Secrets, variable_of};
 use quorate_history::user_text::shell_path;
 use quorate_image::Image;
 use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
 use tempfile::NamedTempFile;
 
 use super::audience::{Audience, Audiences};
-use super::credentials::is_unguessable;
 use super::machine::Machine;
 use super::manifest::{Entry, FORMAT, FORMAT_WITH_IMAGES, Manifest};
-use super::masked_files::{Candidates, Mask, Masking, secrets_of};
+use super::masked_files::{Candidates, Mask, Masking};
 use super::masked_variables::with_masks;
 use super::packed_image::{Member, PackedImage};
 use super::{CONTENTS, LIBRARIES, MANIFEST, REPRO, try_unpack};
@@ -91,30 +91,35 @@ pub fn try_pack(
         ));
     }
     let images = plan.images()?;
-    let contents = contents(&plan, &images, &plan.to_text(&expected)).map_err(cannot)?;
-    let secrets = known_secrets(&images, allowed);
+    let audiences = Audiences::around(&plan.project.directory);
+    let contents =
+        contents(&plan, &images, &audiences, &plan.to_text(&expected)).map_err(cannot)?;
+    let secrets = known_secrets(&images, allowed, &audiences);
     let is_allowed = |member: &Member| allowed.files.contains(&member.shown);
     let candidates = Candidates::among(&contents.members, secrets, is_allowed).map_err(cannot)?;
-    // The file gets its name only when it is known to be good, and only its owner can read it.
-    let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let replaying = |masks: &[Mask], compression| {
+    let replaying = |masks: &[Mask], compression, folder: &Path| {
         let file = NamedTempFile::new_in(folder).map_err(cannot)?;
         write(file.as_file(), &contents, masks, compression).map_err(cannot)?;
         require_trace(file.path(), &outcome).map(|()| file)
     };
+    // A trial still has credentials, so it must not lie in a folder that may be uploaded.
+    let trial = |masks: &[Mask]| replaying(masks, Compression::none(), &std::env::temp_dir());
     let shown = |positions: BTreeSet<usize>| {
         Vec::from_iter(positions.into_iter().map(|at| contents.members[at].shown.clone()))
     };
-    let Masking { masks, with_credentials } =
-        match candidates.try_all(|masks| replaying(masks, Compression::none()).is_ok()) {
-            Ok(masking) => masking,
-            Err(needed) => {
-                // The masks are to blame only if it replays without them.
-                replaying(&[], Compression::none())?;
-                return Err(needs_credentials(&shown(needed)));
-            }
-        };
-    replaying(&masks, Compression::new(3))?.persist(to).map_err(|failed| cannot(failed.error))?;
+    let Masking { masks, with_credentials } = match candidates.try_all(|masks| trial(masks).is_ok())
+    {
+        Ok(masking) => masking,
+        Err(needed) => {
+            // The masks are to blame only if it replays without them.
+            trial(&[])?;
+            return Err(needs_credentials(&shown(needed)));
+        }
+    };
+    // The file gets its name only when it is known to be good, and only its owner can read it.
+    let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let file = replaying(&masks, Compression::new(3), folder)?;
+    file.persist(to).map_err(|failed| cannot(failed.error))?;
     let files = contents.members[OWN_MEMBERS..].iter().map(|it| (it.shown.clone(), it.len));
     let files = Vec::from_iter(files);
     Ok(Packed {
@@ -128,22 +133,27 @@ pub fn try_pack(
     })
 }
 
-/// Those among the variables of the caller and of the images.
-fn known_secrets(images: &[(&str, Arc<Image>)], allowed: &Allowed) -> BTreeSet<String> {
-    let of_caller = std::env::vars_os()
-        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    let of_images = images.iter().flat_map(|(_, image)| image.config.environment.clone());
-    let variables =
-        of_caller.chain(of_images).filter(|(name, _)| !allowed.variables.contains(name));
-    let lines = String::from_iter(variables.map(|(name, value)| format!("{name}={value}\n")));
-    let mut secrets = BTreeSet::from_iter(secrets_of(Path::new("variables"), lines.as_bytes()));
-    // Some are known only by their looks. Those of files are found with their files.
-    let known = quorate_history::secrets::known();
-    let of_variables = known.list().iter().filter(|(label, value, is_secret)| {
-        let is_kept_back = !label.contains('@') && !allowed.variables.contains(label);
-        *is_secret && is_kept_back && is_unguessable(value)
-    });
-    secrets.extend(of_variables.map(|(_, value, _)| value.clone()));
+/// Those of this process and of the images, but not the ones that are allowed or committed.
+fn known_secrets(
+    images: &[(&str, Arc<Image>)],
+    allowed: &Allowed,
+    audiences: &Audiences,
+) -> Secrets {
+    let known = secrets::known();
+    let is_open = |label: &str| {
+        allowed.variables.iter().any(|name| name == variable_of(label))
+            || label.split_once('@').is_some_and(|(_, file)| audiences.is_tracked(file.as_ref()))
+    };
+    let (open, hidden): (Vec<_>, Vec<_>) = known.list().iter().partition(|it| is_open(&it.0));
+    let mut secrets = Secrets::default();
+    for (label, text, is_secret) in hidden {
+        if open.iter().all(|it| !it.1.contains(text)) {
+            secrets.add(variable_of(label), None, text, *is_secret);
+        }
+    }
+    for (name, text) in images.iter().flat_map(|(_, image)| &image.config.environment) {
+        secrets.add_variable_of_program(name, text);
+    }
     secrets
 }
 
@@ -201,7 +211,12 @@ struct Contents {
 }
 
 /// For a plan that has just run.
-fn contents(plan: &Plan, images: &[(&str, Arc<Image>)], repro: &str) -> io::Result<Contents> {
+fn contents(
+    plan: &Plan,
+    images: &[(&str, Arc<Image>)],
+    audiences: &Audiences,
+    repro: &str,
+) -> io::Result<Contents> {
     let (of_images, of_host) = split_uses(plan.project.host.take_uses(), images);
     let (library_paths, libraries) = of_host
         .iter()
@@ -214,7 +229,6 @@ fn contents(plan: &Plan, images: &[(&str, Arc<Image>)], repro: &str) -> io::Resu
     let mut view = plan.host_view()?;
     // Those that the run has not met may be parts of the values of variables.
     view.host_entries.retain(|path| entries.contains_key(path));
-    let audiences = Audiences::around(&plan.project.directory);
     let with_contents = entries.iter().filter(|(_, entry)| entry.has_contents);
     let mut members = Vec::from_iter(with_contents.map(|(path, entry)| Member {
         name: Path::new(CONTENTS).join(path.strip_prefix("/").unwrap_or(path)),

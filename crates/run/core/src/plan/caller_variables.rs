@@ -41,7 +41,7 @@ impl Plan {
         Vec::from_iter(names)
     }
 
-    fn secret_labels(&self) -> Vec<String> {
+    pub(crate) fn secret_labels(&self) -> Vec<String> {
         let text = serde_json::to_string(self).unwrap_or_default();
         let masked = secrets::known().mask_in_plan(&text).into_owned();
         labels_in(&masked).into_iter().map(str::to_owned).collect()
@@ -58,7 +58,11 @@ impl Plan {
         let labels = self.secret_labels();
         let own = labels.iter().filter(|label| variable_of(label) == name);
         let referred = Vec::from_iter(own.filter_map(|label| known.value(label)));
-        for text in referred.iter().copied().chain(value.as_deref()) {
+        // The value is to be stored whole, even if another secret is a part of it.
+        let texts = Vec::from_iter(referred.iter().copied().chain(value.as_deref()));
+        let secrets = known.list().iter().map(|(_, text, _)| text.as_str());
+        let parts = secrets.filter(|part| texts.iter().any(|text| text.contains(part)));
+        for text in texts.iter().copied().chain(parts) {
             secrets::learn(|known| known.store_in_plans(text));
         }
         let inherited = self.front_end.inherited_mut().filter(|it| it.names.contains(name));

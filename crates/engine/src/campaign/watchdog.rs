@@ -63,9 +63,8 @@ pub fn run_watched(
                 return result.unwrap_or_else(|panic| resume_unwind(panic));
             }
             Err(RecvTimeoutError::Timeout) if helper.time_in_step(&mut last_beat) >= limit => {
-                let mut outcome = Outcome::default();
-                outcome.failure = Some(Failure::of_stuck_step(limit));
-                return Ok(outcome);
+                let failure = Some(Failure::of_stuck_step(limit));
+                return Ok(Outcome { failure, ..Outcome::default() });
             }
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => unreachable!("a task sends its result"),

@@ -1,6 +1,6 @@
 //! Tests that an archive has no credential that its run can do without, and that one which the run
 //! needs is not packed unasked. All secrets here are made up.
-#![expect(clippy::disallowed_methods, reason = "the tests start git, and read archives")]
+#![expect(clippy::disallowed_types, reason = "the tests read archives")]
 
 use std::io::Read as _;
 use std::process::Command;

@@ -129,7 +129,7 @@ mod tests {
             run();
             Ok(Outcome::default())
         });
-        outcome.unwrap().failure.is_some_and(|failure| failure.is_hang())
+        outcome.expect("the run has an outcome").failure.is_some_and(|failure| failure.is_hang())
     }
 
     /// Computes for longer than a step may, and calls `step` all the time.

@@ -15,8 +15,13 @@ impl BadPages {
     /// A log that has voted in term 4, and has then lost all its segments.
     fn with_only_a_witness(pages: &[u64]) -> BadPages {
         let mut bad = BadPages::with_a_log(pages);
-        for file in bad.list(&dir()).unwrap().iter().filter(|it| it.name() != WITNESS_FILE) {
-            bad.remove(file).unwrap();
+        for file in bad
+            .list(&dir())
+            .expect("the log is there")
+            .iter()
+            .filter(|it| it.name() != WITNESS_FILE)
+        {
+            bad.remove(file).expect("it was listed");
         }
         bad
     }

@@ -139,11 +139,11 @@ pub(super) fn is_unguessable(value: &str) -> bool {
 /// Not a switch, a file, or a reference to a variable.
 fn is_literal(value: &str) -> bool {
     let is_variable = |name: &str| name.chars().all(|it| it.is_ascii_uppercase() || it == '_');
-    value.len() >= MIN_VALUE_BYTES
-        && !["true", "false", "null", "none"].contains(&value.to_lowercase().as_str())
-        && !["${", "$(", "{{"].iter().any(|it| value.contains(it))
-        && !value.strip_prefix('$').is_some_and(is_variable)
-        && !(value.starts_with('/') && Path::new(value).exists())
+    let is_switch = ["true", "false", "null", "none"].contains(&value.to_lowercase().as_str());
+    let is_reference = ["${", "$(", "{{"].iter().any(|it| value.contains(it))
+        || value.strip_prefix('$').is_some_and(is_variable);
+    let is_file = value.starts_with('/') && Path::new(value).exists();
+    value.len() >= MIN_VALUE_BYTES && !(is_switch || is_reference || is_file)
 }
 
 fn has_extension(path: &Path, extensions: &[&str]) -> bool {

@@ -194,6 +194,7 @@ pub(super) fn call(request: Request) -> Call {
         credential: None,
         acknowledged: LogIndex::ZERO,
         applied: LogIndex::ZERO,
+        is_caught_up: true,
         time: 0,
         world_time: WorldTime::ZERO,
         waiting: 0,

@@ -213,4 +213,4 @@ if __name__ == "__main__":
     found = list(breaks(old, Api(sys.argv[2], old)))
     if found:
         sys.exit("\n".join([*found, "Keep what the manual of the last release shows."]))
-    print(f"{len(PROMISED)} libraries and modules keep their {len(old.offers)} offers, and demand no more than the release")
+    print(f"{len(PROMISED)} libraries keep their {len(old.offers)} offers, and demand no more than the release")

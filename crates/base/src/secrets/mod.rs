@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, OnceLock, PoisonError};
 
-pub use self::recognition::{assignments, is_secret, is_secret_by_name};
+pub use self::recognition::{assignments, is_plain_word, is_secret, is_secret_by_name};
 use self::search::{Found, Index};
 
 const OPENING: &str = "[secret:";

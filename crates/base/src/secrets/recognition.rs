@@ -33,6 +33,8 @@ const SCHEMES: &str = "basic bearer token";
 const MIN_BYTES: usize = 6;
 /// Traces are full of shorter numbers.
 const MIN_DIGITS: usize = 8;
+/// Our own pages and formats are full of shorter words, such as `message`.
+const MIN_WORD_BYTES: usize = 9;
 const MIN_KEY_BYTES: usize = 16;
 const MIN_RANDOM_BYTES: usize = 8;
 
@@ -75,7 +77,14 @@ pub(super) fn is_distinct(value: &str) -> bool {
     value.len() >= MIN_BYTES
         && !(is_number && (value.len() < MIN_DIGITS || is_round))
         && !is_among(COMMON_WORDS, value)
+        && !(is_plain_word(value) && (value.len() < MIN_WORD_BYTES || is_in_own_paths(value)))
         && !is_path
+}
+
+/// Whether a value could be a word of any text, or the name of a project.
+pub fn is_plain_word(value: &str) -> bool {
+    let rest = value.strip_prefix(|it: char| it.is_ascii_uppercase()).unwrap_or(value);
+    value.len() < MIN_KEY_BYTES && rest.bytes().all(|it| it.is_ascii_lowercase())
 }
 
 fn is_secret_name(name: &str) -> bool {

@@ -28,6 +28,7 @@ fn a_secret_is_known_by_its_name_or_its_looks() {
         ("TOKEN_URL", "http://auth:8000/token"),
         ("MAX_TOKEN", "10000000"),
         ("POSTGRES_PASSWORD", "postgres"),
+        ("DB_PASSWORD", "message"),
         ("DB_PASSWORD_FILE", "/etc/app/password"),
         ("GIT_AUTHOR_NAME", "Ann Example"),
         ("TOOLCHAIN", "stable-x86_64-unknown-linux-gnu"),

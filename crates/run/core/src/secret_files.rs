@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use percent_encoding::percent_decode_str;
 use quorate_engine::files;
-use quorate_history::secrets::{self, assignments, is_secret, is_secret_by_name};
+use quorate_history::secrets::{self, assignments, is_plain_word, is_secret, is_secret_by_name};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -25,6 +25,17 @@ const FILES_OF_WRAPPERS: [&str; 8] = [
     ".npmrc",
     ".cargo/config.toml",
 ];
+/// Common tools keep their logins in these files of the home folder.
+const FILES_OF_LOGINS: [&str; 6] = [
+    ".netrc",
+    ".npmrc",
+    ".pypirc",
+    ".git-credentials",
+    ".aws/credentials",
+    ".cargo/credentials.toml",
+];
+/// A repro file names the home folder so.
+const HOME: &str = "~/";
 /// These have values that are meant for everybody.
 const ENDINGS_OF_TEMPLATES: [&str; 4] = [".example", ".sample", ".template", ".dist"];
 /// A larger file is data, or a program.
@@ -65,6 +76,24 @@ pub fn read_for_command(words: &[String]) {
     for name in FILES_OF_WRAPPERS.into_iter().chain(scripts) {
         read(here, name.as_ref(), Kind::Text);
     }
+    let mut folders = files::names(here).unwrap_or_default();
+    folders.sort();
+    folders.iter().for_each(|folder| read_env_files_in(here, &here.join(folder)));
+    let current = std::env::current_dir().unwrap_or_default();
+    if let Some(config) =
+        current.ancestors().map(|it| it.join(".git/config")).find(|it| it.is_file())
+    {
+        read(here, &config, Kind::Text);
+    }
+    for name in FILES_OF_LOGINS.map(|name| format!("{HOME}{name}")) {
+        if let Some(path) = in_home(&name) {
+            read_as(&name, &path, Kind::Text);
+        }
+    }
+}
+
+fn in_home(name: &str) -> Option<PathBuf> {
+    Some(std::env::home_dir()?.join(name.strip_prefix(HOME)?))
 }
 
 fn is_script(path: &Path) -> bool {
@@ -77,11 +106,15 @@ fn is_script(path: &Path) -> bool {
 
 /// Reads `.env` and its like in a folder, which programs often load by themselves.
 pub(crate) fn read_env_files(folder: &Path) {
+    read_env_files_in(folder, folder);
+}
+
+fn read_env_files_in(project: &Path, folder: &Path) {
     let mut names = files::names(folder).unwrap_or_default();
     names.retain(|name| name.starts_with(".env") || name.ends_with(".env"));
     names.retain(|name| !ENDINGS_OF_TEMPLATES.iter().any(|it| name.ends_with(it)));
     names.sort();
-    names.iter().for_each(|name| read(folder, &folder.join(name), Kind::Variables));
+    names.iter().for_each(|name| read(project, &folder.join(name), Kind::Variables));
 }
 
 /// Reads a file, which a repro file is to name by the way to it from `folder`.
@@ -109,7 +142,9 @@ pub(crate) fn read_for_replay(repro: &Path, text: &str, files: &BTreeMap<String,
     let folders =
         starts.iter().map(PathBuf::as_path).chain(starts.iter().flat_map(|it| it.ancestors()));
     for (name, kind) in files {
-        let path = folders.clone().map(|folder| folder.join(name)).find(|path| path.is_file());
+        let mut paths =
+            in_home(name).into_iter().chain(folders.clone().map(|folder| folder.join(name)));
+        let path = paths.find(|path| path.is_file());
         if let Some((path, kind)) = path.zip(Kind::ALL.into_iter().find(|it| it.name() == kind)) {
             read_as(name, &path, kind);
         }
@@ -121,7 +156,9 @@ fn read_as(file: &str, path: &Path, kind: Kind) {
     let variables = (kind == Kind::Variables).then(|| variables_of(path)).flatten();
     let mut found = Vec::new();
     match kind {
-        Kind::Variables if variables.is_some() => {}
+        Kind::Variables if variables.is_some() => {
+            add_other_readings(&text, variables.iter().flatten(), &mut found);
+        }
         Kind::Har => {
             let har: Value = serde_json::from_str(&text).unwrap_or_default();
             let entries = har["log"]["entries"].as_array().into_iter().flatten();
@@ -131,7 +168,11 @@ fn read_as(file: &str, path: &Path, kind: Kind) {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             found.push((name, text.trim().to_owned()));
         }
-        _ => add_assignments(&text, &mut found),
+        _ => {
+            add_assignments(&text, &mut found);
+            // In a project's files that is prose, a target of make, or a default for development.
+            found.retain(|(_, value)| !is_plain_word(value));
+        }
     }
     let variables = variables.unwrap_or_default();
     if variables.is_empty() && found.is_empty() {
@@ -139,7 +180,10 @@ fn read_as(file: &str, path: &Path, kind: Kind) {
     }
     secrets::learn(|known| {
         for (name, value) in &variables {
-            known.add(name, Some(file), value, is_secret(name, value));
+            // A database for development often has its own name as its password.
+            let is_name = is_plain_word(value)
+                && variables.iter().any(|(other, same)| same == value && !is_secret(other, same));
+            known.add(name, Some(file), value, is_secret(name, value) && !is_name);
         }
         found.iter().for_each(|(name, value)| known.add(name, Some(file), value, true));
         known.add_file(file, kind.name());
@@ -157,6 +201,25 @@ fn variables_of(path: &Path) -> Option<BTreeMap<String, String>> {
     let all = std::env::vars_os();
     let outer = all.filter_map(|(name, it)| name.into_string().ok().zip(it.into_string().ok()));
     quorate_compose::variables_of(path, &outer.collect()).ok()
+}
+
+/// Programs read some secrets differently than Compose does: they take a `$` literally, and decode the
+/// password of a URL.
+fn add_other_readings<'a>(
+    text: &str,
+    variables: impl Iterator<Item = (&'a String, &'a String)>,
+    found: &mut Vec<(String, String)>,
+) {
+    let lines = text.lines().filter_map(|line| line.trim_start_matches("export ").split_once('='));
+    for (name, value) in lines.filter(|(_, value)| value.contains('$') && !value.contains("${")) {
+        let literal = value.trim().trim_matches(['"', '\'']);
+        if is_secret_by_name(name.trim(), literal) && !literal.starts_with('$') {
+            found.push((name.trim().to_owned(), literal.to_owned()));
+        }
+    }
+    for (_, value) in variables.filter(|(_, value)| value.contains('%')) {
+        add_assignments(value, found);
+    }
 }
 
 fn add_assignments(text: &str, found: &mut Vec<(String, String)>) {

@@ -63,15 +63,27 @@ fn may_change_folder(word: &str) -> bool {
 /// The recorder keeps a makefile's shell, but gives it only `-ec`. Whether that can change a recipe.
 fn needs_own_shell(database: &[String], recipe: &str) -> bool {
     let values = database.iter().filter_map(|line| shell_setting(line));
-    values.flat_map(str::split_whitespace).any(|word| match word {
-        "errexit" => false,
-        "nounset" => recipe.contains('$'),
-        "pipefail" => recipe.contains('|'),
-        _ if word.starts_with('-') => word.chars().any(|flag| match flag {
-            'u' => recipe.contains('$'),
-            _ => !"-ceox".contains(flag),
-        }),
-        _ => !is_shell(word) && file_name(word) != "env",
+    evades_recorder(database)
+        || values.flat_map(str::split_whitespace).any(|word| match word {
+            "errexit" => false,
+            "nounset" => recipe.contains('$'),
+            "pipefail" => recipe.contains('|'),
+            _ if word.starts_with('-') => word.chars().any(|flag| match flag {
+                'u' => recipe.contains('$'),
+                _ => !"-ceox".contains(flag),
+            }),
+            _ => !is_shell(word) && file_name(word) != "env",
+        })
+}
+
+/// Whether a makefile keeps our `.SHELLFLAGS` from itself or from a sub-make, whose recipes would then
+/// run natively. A comment before each variable gives its origin.
+fn evades_recorder(database: &[String]) -> bool {
+    database.windows(2).any(|pair| {
+        pair[0].starts_with("# 'override'") && pair[1].contains(".SHELLFLAGS")
+            || !pair[0].starts_with("# default")
+                && !pair[0].starts_with("# environment")
+                && pair[1].starts_with("MAKEOVERRIDES")
     })
 }
 

@@ -46,6 +46,7 @@ impl AcquiringCall {
     async fn run(&mut self) -> Result<(Option<ResponseHeader>, LockKey), Status> {
         let acquisition = self.acquisition.as_mut().expect("a call runs once");
         let mut header = None;
+        let mut has_begun = false;
         let place = loop {
             match acquisition.next() {
                 Step::Done(outcome) => break outcome.map_err(from_recipe)?,
@@ -60,6 +61,10 @@ impl AcquiringCall {
                     let answer = self.pending.insert(call).await;
                     self.pending = None;
                     let answer = answer?;
+                    has_begun |= answer.is_ok();
+                    if !has_begun {
+                        give_up_at_timeout(&answer)?;
+                    }
                     header = answer.as_ref().ok().map(|answer| self.api.header_of(answer));
                     acquisition.answered(answer);
                 }
@@ -115,7 +120,11 @@ impl Api {
                 Step::Done(outcome) => return Ok((header, outcome)),
                 Step::Wait(_) => unreachable!("a departure needs no watch"),
             };
+            let is_first_look = matches!(request, Request::Range(_));
             let mut answer = self.try_call(caller, request).await?;
+            if is_first_look {
+                give_up_at_timeout(&answer)?;
+            }
             header = answer.as_ref().ok().map(|answer| self.header_of(answer));
             // A missing key counts as one of revision 0. Its delete changes nothing, but needs the
             // permission to write, as in etcd.
@@ -175,6 +184,15 @@ impl Api {
             (_, ResponseBody::Lease(LeaseResponse::Granted(granted))) => Ok(granted.id),
             (_, other) => wrong_kind("grant", &other),
         }
+    }
+}
+
+/// Ends a call that has yet to see its key. A member that is cut off may not hear that its client has
+/// gone, and would later act on a key that the client has since written elsewhere.
+fn give_up_at_timeout(answer: &Result<Response, Error>) -> Result<(), Status> {
+    match answer {
+        Err(Error::TimedOut) => Err(from_refusal(Refusal::Member(Error::TimedOut))),
+        _ => Ok(()),
     }
 }
 

@@ -51,6 +51,14 @@ pub enum StartError {
         /// What is wrong with it.
         error: RecoveryError,
     },
+    /// The member has stopped because its history is not that of its peers.
+    #[error("the member has stopped because {reason}")]
+    Diverged {
+        /// The file that says so.
+        marker: PathBuf,
+        /// Its text.
+        reason: String,
+    },
     /// The data directory belongs to another member of the cluster.
     #[error(
         "{data_dir}: the data of member '{owner}', and '{name}' is another member of its cluster"

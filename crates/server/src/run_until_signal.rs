@@ -12,7 +12,7 @@ use tracing::{info, warn};
 
 use crate::error::{RunError, StartError};
 use crate::options::Options;
-use crate::server::{About, Server};
+use crate::server::{About, Server, divergence_marker};
 use crate::settings::Settings;
 use crate::systemd;
 
@@ -140,6 +140,11 @@ async fn serve_once(
     {
         // Empties the directory again, so that the member can join from it under a new id.
         let _ = std::fs::remove_dir_all(settings.options.data_dir.join(MEMBER_DIR));
+    }
+    if let Err(RunError::Halted { reason: reason @ HaltReason::Diverged { .. }, .. }) = &ran
+        && let Err(error) = divergence_marker::write(&settings.options.data_dir, reason)
+    {
+        warn!("cannot note that the member must not start again: {error}");
     }
     Ok(ran?)
 }

@@ -1,5 +1,6 @@
 //! [`Server`]: starts a member with its threads and listeners, runs it, and shuts it down.
 
+pub(crate) mod divergence_marker;
 mod force_new_cluster;
 mod leader_transfer;
 mod member_identity;
@@ -99,6 +100,7 @@ impl Server {
         }
         let listeners = Listeners::bind(settings, &addresses).await?;
         let mut disk = quorate_disk::FsDisk::open(&options.data_dir)?;
+        divergence_marker::check(&options.data_dir, settings.force_new_cluster)?;
         prepare(options, settings.etcd_wal_dir.as_deref())?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;

@@ -135,7 +135,7 @@ impl Member {
             let (header, request) = codec::decode(&entry.payload).unwrap_or_else(|error| {
                 panic!("committed entry {index} cannot be decoded: {error}")
             });
-            self.peer_logs.past.note_request(index, header.id);
+            self.peer_logs.past.note_request(entry.term, index, header.id);
             let result = self.attempt_request(index, &header, &request, disk)?;
             *needed_space |= request.needs_space();
             self.core.state.applied = index;

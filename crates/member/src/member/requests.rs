@@ -215,6 +215,8 @@ impl Member {
     }
 
     pub(super) fn request_read_index(&mut self, id: ReadId) {
+        self.peer_logs.repeat_question(&self.core, &mut self.actions);
+        self.carry_out_actions();
         let event = match self.core.consensus.read_lease.at(self.core.now) {
             Some(round) => Event::LeaseRead { id, round },
             None => Event::Read(id),

@@ -1,8 +1,8 @@
 //! Guarantee 38: members that start from old copies of their disks, or from empty ones, do not
 //! outvote a peer that knows better.
 
-use quorate_member::{HaltReason, PeerMessage, Timer};
-use quorate_raft::{NodeId, Role};
+use quorate_member::{HaltReason, LogMessage, PeerMessage, Request, Timer};
+use quorate_raft::{Change, MembershipChange, NodeId, Role};
 use quorate_vfs::MemDisk;
 
 use crate::cluster_harness::{Group, SECOND, get, get_serializable, put, value};
@@ -170,4 +170,53 @@ fn guarantee_38_an_old_copy_does_not_commit_entries_that_were_replaced() {
     group.beat(1);
     assert_eq!(value(group.answer(read)).as_deref(), Some(&b"acknowledged"[..]));
     assert_eq!(group.halted, []);
+}
+
+#[test]
+fn guarantee_38_a_running_follower_halts_at_another_history_of_its_own_term() {
+    // Its former leader wins that term again, or another does. The first question may be lost.
+    for (winner, lost_questions) in [(1, 0), (2, 0), (1, 1), (2, 1)] {
+        let mut group = Group::new(3);
+        assert!(stand_apart(&mut group, 1));
+        group.ask(1, put("k", "acknowledged"));
+        group.beat(1);
+        group.disks[1..].fill(MemDisk::new());
+        (1..3).for_each(|member| drop(group.power_loss(member)));
+        group.fire(0, Timer::Election);
+        assert!(stand_apart(&mut group, winner));
+        for _ in 0..3 {
+            group.ask(winner, put("other", "history"));
+            settle_apart(&mut group, KNOWING);
+        }
+
+        group.fire(winner, Timer::Heartbeat);
+        let mut lost = 0;
+        while group.sync_or_deliver() {
+            group.messages.retain(|message| {
+                let is_lost = lost < lost_questions && LogMessage::of(message).is_some();
+                lost += usize::from(is_lost);
+                !is_lost
+            });
+        }
+        let read = group.ask(0, get("k"));
+        group.beat(winner);
+        assert!(matches!(group.halted[..], [(0, HaltReason::Diverged { .. })]), "{winner} {lost}");
+        assert!(!group.replies.contains_key(&read));
+    }
+}
+
+#[test]
+fn guarantee_38_a_peer_counts_that_the_old_copies_do_not_know() {
+    let mut group = led();
+    let copies = group.disks.clone();
+    let newcomer = group.join();
+    let add = MembershipChange::single(Change::AddLearner(NodeId(4)));
+    group.write([Request::ChangeMembers(add), put("k", "acknowledged")]);
+    group.beat(0);
+    group.disks[..3].clone_from_slice(&copies);
+    (0..3).for_each(|member| drop(group.power_loss(member)));
+    group.fire(newcomer, Timer::Election);
+    group.fire(newcomer, Timer::Upkeep);
+    group.settle();
+    assert!(!stand_apart(&mut group, 1));
 }

@@ -164,7 +164,8 @@ fn not_caught_up(status: &MemberStatus) -> Status {
     let MemberStatus { term, last_index, commit, applied, .. } = status;
     let leader =
         status.leader.map_or("no leader".to_owned(), |id| format!("the leader {:x}", id.0));
-    Status::unavailable(format!(
+    // etcdctl would retry `Unavailable` until its deadline, and show only that.
+    Status::failed_precondition(format!(
         "{}. It has {leader} in term {term}, and entries up to {last_index}, of which {commit} are \
          known to be committed and {applied} are applied",
         Error::NotCaughtUp

@@ -16,6 +16,9 @@ use crate::peer::JoinError;
 use crate::restore::etcd_dir::{DATABASE, WITH_IDENTITY, new_data_dir_flag};
 
 const FREE_SPACE_REMEDY: &str = "free some space, then start it again";
+const DIVERGED_REMEDY: &str = "keep this directory, which may have the only copy of those writes: \
+    'quorate restore DIR --data-dir NEW' founds a cluster with them. To go on with the other \
+    members' history instead, remove this member and add it anew";
 
 impl StartError {
     /// The remedy, unless the message names it.
@@ -49,6 +52,10 @@ impl StartError {
                 None
             }
             StartError::Login(_) => None,
+            StartError::Diverged { marker, .. } => Some(format!(
+                "{DIVERGED_REMEDY}. If you have replaced those members, delete {}",
+                shell_path(marker)
+            )),
             StartError::Restore { error, .. } => error.remedy(),
             StartError::CannotForce { data_dir } => Some(format!(
                 "force another member, or keep what this one has, {WITH_IDENTITY}: {}",
@@ -136,11 +143,7 @@ fn of_halt(reason: &HaltReason) -> Option<&'static str> {
              remove'), add it anew ('etcdctl member add'), and start it with \
              --initial-cluster-state existing",
         ),
-        HaltReason::Diverged { .. } => Some(
-            "keep this directory, which may have the only copy of those writes: 'quorate restore \
-             DIR --data-dir NEW' founds a cluster with them. To go on with the other members' \
-             history instead, remove this member and add it anew",
-        ),
+        HaltReason::Diverged { .. } => Some(DIVERGED_REMEDY),
         // The other messages name the remedy themselves.
         _ => None,
     }

@@ -165,7 +165,7 @@ async fn a_member_that_starts_without_a_quorum_shows_itself_but_no_data() {
         client::connect(&alone.client_url.to_string(), TEST_TIMEOUT).expect("a valid URL");
     let mut maintenance = MaintenanceClient::new(channel.clone());
     let (code, status) = refusal(maintenance.status(StatusRequest {}).await);
-    assert_eq!(code, Code::Unavailable);
+    assert_eq!(code, Code::FailedPrecondition);
     assert!(
         status.contains("has not caught up") && status.contains("no leader in term"),
         "{status}"

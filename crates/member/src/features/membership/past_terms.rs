@@ -10,9 +10,14 @@ use crate::api::request::RequestId;
 
 /// The earliest terms stay, since histories part when members start.
 const MAX_TERMS: usize = 1_024;
+/// So do the earliest requests. A peer's log has to reach back to one of them.
+const MAX_SAMPLES: usize = 16_384;
 
 #[derive(Debug, Default)]
-pub(crate) struct PastTerms(Vec<Span>);
+pub(crate) struct PastTerms {
+    spans: Vec<Span>,
+    samples: Vec<Sample>,
+}
 
 /// Consecutive entries of one term.
 #[derive(Debug)]
@@ -20,35 +25,37 @@ struct Span {
     term: Term,
     first: LogIndex,
     last: LogIndex,
-    first_request: Option<Sample>,
 }
 
 impl PastTerms {
     pub(crate) fn note_entry(&mut self, term: Term, index: LogIndex) {
-        let has_room = self.0.len() < MAX_TERMS;
-        match self.0.last_mut() {
+        let has_room = self.spans.len() < MAX_TERMS;
+        match self.spans.last_mut() {
             Some(span) if span.term == term && index <= span.last.next() => span.last = index,
             _ if has_room => {
-                self.0.push(Span { term, first: index, last: index, first_request: None });
+                self.spans.push(Span { term, first: index, last: index });
             }
             _ => {}
         }
     }
 
-    /// The entry that was just noted has this request.
-    pub(crate) fn note_request(&mut self, index: LogIndex, request: RequestId) {
-        if let Some(span) = self.0.last_mut().filter(|span| span.last == index) {
-            let entry = EntryId::new((span.term, index));
-            span.first_request.get_or_insert(Sample { entry, request: request.0 });
+    /// An entry is noted again if it has had to wait.
+    pub(crate) fn note_request(&mut self, term: Term, index: LogIndex, request: RequestId) {
+        let sample = Sample { entry: EntryId::new((term, index)), request: request.0 };
+        if self.samples.len() < MAX_SAMPLES && self.samples.last() != Some(&sample) {
+            self.samples.push(sample);
         }
     }
 
     pub(super) fn term(&self, index: LogIndex) -> Option<Term> {
-        self.0.iter().find(|span| (span.first..=span.last).contains(&index)).map(|span| span.term)
+        self.spans
+            .iter()
+            .find(|span| (span.first..=span.last).contains(&index))
+            .map(|span| span.term)
     }
 
-    /// The first request of each term, the latest first.
+    /// The latest first.
     pub(super) fn samples(&self) -> impl Iterator<Item = Sample> {
-        self.0.iter().rev().filter_map(|span| span.first_request)
+        self.samples.iter().rev().copied()
     }
 }

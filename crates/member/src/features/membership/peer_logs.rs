@@ -15,7 +15,7 @@
 //! If the peer that knows is away, the others may begin a second history. So a member also compares
 //! its log with that of each new leader, and halts if the two cannot both be right.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_raft::{Body, LogIndex, Message, NodeId, Term};
 
@@ -31,6 +31,8 @@ use crate::time::Time;
 /// How many of its own election timeouts a peer with a longer log gets, in which it stands at least
 /// three times.
 const TIMEOUTS_TO_WIN: u64 = 6;
+/// An unanswered leader is asked again after this part of an election timeout.
+const RETRY_DIVISOR: u64 = 20;
 /// How far back a sample is sought. Only elections and changes of the group add other entries.
 const MAX_SAMPLE_DISTANCE: usize = 64;
 
@@ -40,11 +42,22 @@ pub(crate) struct PeerLogs {
     committed: (Term, LogIndex),
     /// The peers that answer, and can stand.
     candidates: BTreeMap<NodeId, Candidate>,
-    /// The last leader that has answered, and its term.
-    compared_with: Option<(NodeId, Term)>,
-    /// The leader that was asked since the last upkeep, and its term.
-    asked: Option<(NodeId, Term)>,
+    /// Members that have asked this one. A copy from before they joined does not list them.
+    askers: BTreeSet<NodeId>,
+    comparison: Option<Comparison>,
     pub(crate) past: PastTerms,
+}
+
+/// The comparison with the leader, since the member last had none. Members that have forgotten can
+/// elect the same leader in the same term again.
+#[derive(Debug)]
+struct Comparison {
+    leader: NodeId,
+    term: Term,
+    /// `None` once it is answered. It describes the log before this leader has added to it, however
+    /// often it is lost.
+    question: Option<LogQuestion>,
+    asked_at: Time,
 }
 
 #[derive(Debug)]
@@ -57,20 +70,20 @@ struct Candidate {
 }
 
 impl PeerLogs {
-    /// Asks all peers, while the member has not caught up and has no leader. It is called at the
-    /// start and at each upkeep.
+    /// Asks all peers while the member has no leader, which also tells them what is committed here. It
+    /// is called at the start and at each upkeep.
     pub(crate) fn survey(&mut self, core: &mut Core, actions: &mut Actions) {
-        self.asked = None;
         self.candidates.retain(|_, candidate| {
             let timeout_ns = core.config.election_timeout_ns;
             candidate.unanswered_since.is_none_or(|since| core.now < since.after(timeout_ns))
         });
         self.update_expectation(core);
-        if core.state.is_caught_up() || core.consensus.raft.leader().is_some() {
+        let askers = std::mem::take(&mut self.askers);
+        if core.consensus.raft.leader().is_some() {
             return;
         }
-        for peer in core.consensus.repair_peers() {
-            ask(peer, core, actions);
+        for peer in core.consensus.repair_peers().union(&askers) {
+            ask(*peer, question(core), core, actions);
         }
         for candidate in self.candidates.values_mut() {
             candidate.unanswered_since.get_or_insert(core.now);
@@ -100,16 +113,13 @@ impl PeerLogs {
             actions.halt(HaltReason::Diverged { peer: message.from, index });
             return false;
         }
-        let sender = Some((message.from, message.term));
         let is_of_leader = message.term >= raft.term()
             && matches!(
                 message.body,
                 Body::Append { .. } | Body::Heartbeat { .. } | Body::Snapshot(_)
             );
-        // The question leaves before any request for a read index, so its answer comes first.
-        if is_of_leader && self.compared_with != sender && self.asked != sender {
-            self.asked = sender;
-            ask(message.from, core, actions);
+        if is_of_leader {
+            self.compare_with(message.from, message.term, core, actions);
         }
         if let Body::Heartbeat { commit, .. } | Body::Commit { commit } = &mut message.body
             && !trusts_commit_index(*commit, message.term, core)
@@ -118,6 +128,36 @@ impl PeerLogs {
         }
         // That follower halts when it has this leader's answer.
         !raft.acknowledges_too_much(message)
+    }
+
+    fn compare_with(&mut self, leader: NodeId, term: Term, core: &Core, actions: &mut Actions) {
+        let is_same = |it: &&Comparison| (it.leader, it.term) == (leader, term);
+        let retry_ns = core.config.election_timeout_ns / RETRY_DIVISOR;
+        match self.comparison.as_ref().filter(is_same) {
+            Some(open) if open.question.is_some() => {
+                if core.now < open.asked_at.after(retry_ns) {
+                    return;
+                }
+            }
+            Some(_) if core.consensus.raft.leader().is_some() => return,
+            _ => {
+                let question = Some(question(core));
+                self.comparison = Some(Comparison { leader, term, question, asked_at: core.now });
+            }
+        }
+        self.repeat_question(core, actions);
+    }
+
+    /// Asks the leader, unless it has answered. Before a request for a read index, this makes the
+    /// answer come first.
+    pub(crate) fn repeat_question(&mut self, core: &Core, actions: &mut Actions) {
+        if let Some(open) = &mut self.comparison
+            && let Some(question) = open.question
+            && open.term >= core.consensus.raft.term()
+        {
+            open.asked_at = core.now;
+            ask(open.leader, question, core, actions);
+        }
     }
 
     pub(crate) fn handle(
@@ -131,8 +171,13 @@ impl PeerLogs {
             LogMessage::Question(question) => {
                 let answer = LogMessage::Answer(answer(from, question, &self.past, core));
                 actions.output(Output::Send(answer.between(core.config.id, from)));
+                self.askers.insert(from);
+                self.committed = self.committed.max(question.committed.get());
+                self.update_expectation(core);
             }
             LogMessage::Answer(answer) => match contradiction(answer, &self.past, core) {
+                // A member of an abandoned history must not stop the cluster that has replaced it.
+                Some(_) if !is_peer(from, core) => {}
                 Some(index) => actions.halt(HaltReason::Diverged { peer: from, index }),
                 None => self.take_answer(from, answer, core),
             },
@@ -142,7 +187,7 @@ impl PeerLogs {
     fn take_answer(&mut self, from: NodeId, answer: LogAnswer, core: &mut Core) {
         let raft = &mut core.consensus.raft;
         if raft.leader() == Some(from) && raft.term() == Term(answer.term) {
-            self.compared_with = Some((from, raft.term()));
+            self.comparison.iter_mut().for_each(|comparison| comparison.question = None);
             if let Some(entry) = answer.acknowledged {
                 raft.note_acknowledged(entry.get());
             }
@@ -170,10 +215,17 @@ fn trusts_commit_index(commit: LogIndex, term: Term, core: &Core) -> bool {
         || commit > view.log.last_index()
 }
 
-fn ask(peer: NodeId, core: &Core, actions: &mut Actions) {
+fn is_peer(id: NodeId, core: &Core) -> bool {
+    core.consensus.raft.leader() == Some(id) || core.consensus.repair_peers().contains(&id)
+}
+
+fn question(core: &Core) -> LogQuestion {
     let raft = &core.consensus.raft;
     let committed = EntryId::new(raft.committed());
-    let question = LogQuestion { term: raft.term().0, committed, last: last_entry(core) };
+    LogQuestion { term: raft.term().0, committed, last: last_entry(core) }
+}
+
+fn ask(peer: NodeId, question: LogQuestion, core: &Core, actions: &mut Actions) {
     actions.output(Output::Send(LogMessage::Question(question).between(core.config.id, peer)));
 }
 

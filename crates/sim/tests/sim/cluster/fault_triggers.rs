@@ -25,7 +25,7 @@ fn lived_with(moment: Moment) -> Outcome {
     let crash =
         |node, millis| Fault::Crash { node: NodeId(node), down_for: Nanos::from_millis(millis) };
     let on = Some(Trigger { moment: moment.to_string(), times: 1 });
-    schedule.faults = vec![at(300, crash(1, 1_500)), ScheduledFault { on, ..at(0, crash(0, 50)) }];
+    schedule.faults = vec![at(400, crash(1, 1_400)), ScheduledFault { on, ..at(0, crash(0, 50)) }];
     lived(schedule)
 }
 

@@ -1,7 +1,7 @@
 //! Gives up a run that is stuck within one step.
 //!
 //! Nothing can interrupt a loop. So the run takes place on a helper thread, which its caller can
-//! leave behind. The caller looks at the helper's [pulse](quorate_shrink::pulse), and counts the
+//! leave behind. The caller looks at the helper's [pulse], and counts the
 //! helper's own processor time since it last beat. Neither the length of the run nor the load of the
 //! machine changes that time.
 //!

@@ -2,6 +2,11 @@
 //!
 //! A service manager would start it again and again, until the peers can no longer show the
 //! contradiction. Their snapshot would then replace the only copy of its writes.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the member has ended, or has not begun"
+)]
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

@@ -239,6 +239,7 @@ pub(crate) fn of_whole_segment(run: &mut MonitoredCluster<'_>) -> Checked {
     let last = records.last().cloned();
     let Some(record) = run.drill.any(records) else { return Ok(()) };
     let has_peers = run.cluster.nodes.len() > 1;
+    same("has-peers", run.cluster.member(node).has_peers(), has_peers)?;
     run.rot(node, &record.place());
     if let Some(last) = last.filter(|last| has_peers && last.segment != record.segment) {
         // The keys rot while a copy of the record is on its way. Damage to a later segment has

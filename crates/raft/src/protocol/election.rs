@@ -81,7 +81,7 @@ impl Raft {
     /// only its own log has such a change, the other voters still need its vote, and do not get it,
     /// since its log is more up to date than theirs. Then only this member can finish the change
     /// (dissertation 4.2.2). It does not count its own vote. Nor does a learner, which stands only
-    /// if it [blocks a candidate](Self::blocks_as_learner).
+    /// if it blocks a candidate: see `blocks_as_learner`.
     #[must_use]
     pub fn may_stand(&self) -> bool {
         let is_voter = |configuration: &Configuration| configuration.is_voter(self.id);

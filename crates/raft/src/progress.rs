@@ -210,6 +210,15 @@ impl Progress {
         true
     }
 
+    /// A late refusal shows that the follower has the log up to `last`, though maybe not durably. The
+    /// next probe goes on from there. On a network that reorders each burst, probes of entries that it
+    /// has would otherwise leave a follower with a slow disk behind for good.
+    pub(crate) fn has_received(&mut self, last: LogIndex) {
+        if matches!(self.state, ProgressState::Probe { .. }) {
+            self.next = self.next.max(last.next());
+        }
+    }
+
     /// The follower's disk has lost entries, and may have lost acknowledged ones, up to `doubtful`.
     /// Its log is sure to equal the leader's only up to `committed`.
     pub fn entries_lost(&mut self, committed: LogIndex, doubtful: LogIndex) {

@@ -174,6 +174,8 @@ impl Raft {
                 let (agreement, _) = self.log.last_not_above(hint_index, hint_term);
                 if self.progress_at(position).rejected(previous_index, agreement) {
                     self.send_append(position, true);
+                } else if self.log.matches(hint_index, hint_term) {
+                    self.progress_at(position).has_received(hint_index);
                 }
             }
             AppendOutcome::Lost { committed, doubtful } => {

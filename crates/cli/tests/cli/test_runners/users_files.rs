@@ -51,6 +51,7 @@ fn what_npm_does_around_the_tests_happens_only_in_the_simulation() {
         json!({ "pretest": "cp for-tests settings", "test": format!("./ctest; {RESTORE}; true") }),
         json!({ "pretest": "npm run build", "build": SWAP, "test": "./ctest" }),
         json!({ "test": "npm run build && ./ctest", "prebuild": SWAP, "build": "true" }),
+        json!({ "pretest": "npm install", "postinstall": SWAP, "test": "./ctest" }),
     ] {
         write_scripts(&folder, "package.json", &scripts);
         assert_untouched(&folder, "npm test --offline", 0);
@@ -107,6 +108,22 @@ fn a_step_of_a_script_or_a_makefile_that_is_no_build_is_simulated() {
     }
     folder.write("Makefile", "NOW := $(shell cp for-tests settings)\ntest:\n\t./ctest\n");
     assert_untouched(&folder, "make", 0);
+}
+
+#[test]
+fn a_shell_function_of_make_is_judged_again_after_a_build() {
+    let folder = require!(shop(&["make"]));
+    let makefile = |action: &str| {
+        let late = format!("$(shell [ -d built ] && {action})");
+        format!("test: build\n\t./ctest {late}\nbuild:\n\tmkdir -p built\n")
+    };
+    folder.write("Makefile", &makefile("cp for-tests settings"));
+    assert_untouched(&folder, "make", 0);
+
+    folder.write("settings", "tests\n");
+    folder.write("Makefile", &makefile("echo wrong"));
+    let run = folder.run("test --seed 1 --no-shrink -- make").expect_code(1);
+    assert!(!run.to_string().contains("simulating all of"), "{run}");
 }
 
 #[test]

@@ -104,6 +104,11 @@ impl Recorder {
         }
         Ok((finished, calls))
     }
+
+    /// The contents of a file that `pass_through` has written to `$folder`.
+    pub(super) fn note(&self, name: &str) -> Option<String> {
+        fs::read_to_string(self.folder.path().join(name)).ok()
+    }
 }
 
 impl Call {

@@ -1,7 +1,10 @@
 //! GNU Make. A dry run lists its recipe. It then runs natively, and hands each line to the recorder,
 //! which executes only the builds of that list.
+//!
+//! A `$(shell …)` may do something else once a build has run. So make is stopped there, and goes on
+//! only after another dry run has changed no file either.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 
@@ -36,9 +39,7 @@ pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
         return Ok(None);
     }
     let command = shell_line(build.words);
-    if let Some(file) = changed_file {
-        let file = file.strip_prefix(&build.directory).unwrap_or(&file).display();
-        (build.say)(&format!("simulating all of `{command}`, because its makefile changes {file}"));
+    if !changes_no_file(changed_file, build) {
         return Ok(None);
     }
     let query = [&dry_run[..], &["--print-data-base".to_owned()]].concat();
@@ -48,12 +49,30 @@ pub(super) fn unwrap(build: &Build<'_>) -> Unwrapped {
         return Ok(None);
     }
     let builds = Vec::from_iter(lines.into_iter().take_while(|line| !recipe::has_runner(line)));
-    let recorder = Recorder::new(&pass_through(&recursions, &builds, directory))?;
-    // The makefile's own shell then takes the recorder for its script.
-    let flags = [format!(".SHELLFLAGS={}", recorder.program()), "--jobs=1".to_owned()];
-    let (finished, calls) = recorder.run(build, &[build.words, &flags].concat(), &[])?;
-    finished.require_success()?;
-    tests_of(calls.into_iter().map(Invocation::from).collect(), directory, build)
+    let mut checked = 0;
+    loop {
+        let recorder = Recorder::new(&pass_through(&recursions, &builds, checked, directory))?;
+        // The makefile's own shell then takes the recorder for its script.
+        let flags = [format!(".SHELLFLAGS={}", recorder.program()), "--jobs=1".to_owned()];
+        let (finished, calls) = recorder.run(build, &[build.words, &flags].concat(), &[])?;
+        let Some(built) = recorder.note("stopped").and_then(|it| it.trim().parse().ok()) else {
+            finished.require_success()?;
+            return tests_of(calls.into_iter().map(Invocation::from).collect(), directory, build);
+        };
+        if !build.simulate(&dry_run).is_some_and(|it| changes_no_file(it.changed_file, build)) {
+            return Ok(None);
+        }
+        checked = built;
+    }
+}
+
+/// If a dry run has changed one, this says so.
+fn changes_no_file(changed_file: Option<PathBuf>, build: &Build<'_>) -> bool {
+    let Some(file) = changed_file else { return true };
+    let file = file.strip_prefix(&build.directory).unwrap_or(&file).display();
+    let command = shell_line(build.words);
+    (build.say)(&format!("simulating all of `{command}`, because its makefile changes {file}"));
+    false
 }
 
 fn may_change_folder(word: &str) -> bool {
@@ -116,20 +135,34 @@ fn tests_of(lines: Vec<Invocation>, directory: Option<&Path>, build: &Build<'_>)
 ///
 /// The recorder has replaced the makefile's flags, which may have had `-e`. Without that,
 /// `cd build; rm -rf *` could go on in the wrong folder.
-fn pass_through(recursions: &[String], builds: &[String], directory: Option<&Path>) -> String {
-    let execute = |line: &String| {
-        let native = Recipe::read(line, directory).native_text("");
-        let [line, native] = [line.clone(), native].map(|it| shell_line(&[it]));
-        format!(r#"[ {line} != "$3" ] || exec "$1" "$2" {native}; "#)
+///
+/// A dry run has seen what the first `checked` lines of `builds` have made.
+fn pass_through(
+    recursions: &[String],
+    builds: &[String],
+    checked: usize,
+    directory: Option<&Path>,
+) -> String {
+    let execute = |(line, number): (&String, usize)| {
+        let recipe = Recipe::read(line, directory);
+        let is_new = number > checked && recipe.builds().next().is_some();
+        let note =
+            if is_new { format!(r#"echo {number} >"$folder/built"; "#) } else { String::new() };
+        let [line, native] = [line.clone(), recipe.native_text("")].map(|it| shell_line(&[it]));
+        format!(r#"[ {line} != "$3" ] || {{ {note}exec "$1" "$2" {native}; }}; "#)
     };
     format!(
         r#"[ $# = 3 ] || exec /bin/sh "$0" "$(readlink /proc/$$/exe)" -ec "$1"
-        [ ! -p /dev/stdout ] || exec "$1" -c "$3"
+        if [ -p /dev/stdout ]; then
+            [ -e "$folder/built" ] || exec "$1" -c "$3"
+            cp "$folder/built" "$folder/stopped"
+        fi
+        [ ! -e "$folder/stopped" ] || exit 1
         for line in {}; do [ "$line" != "$3" ] || exec "$@"; done
         [ ! -s "$folder/order" ] || return 0
         {}:"#,
         shell_line(recursions),
-        String::from_iter(builds.iter().map(execute)),
+        String::from_iter(builds.iter().zip(1..).map(execute)),
     )
 }
 

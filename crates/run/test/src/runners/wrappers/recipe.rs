@@ -10,7 +10,7 @@ use quorate_history::Error;
 use quorate_linux::TEMPORARY_FOLDERS;
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 
-use super::package_scripts::step_of_script;
+use super::package_scripts::step_in;
 use super::shell_syntax::{Command, commands};
 use super::steps::{Step, is_compiled_runner};
 use crate::runners::build::Build;
@@ -27,11 +27,11 @@ impl<'a> Recipe<'a> {
     pub(super) fn read(text: &'a str, mut directory: Option<&Path>) -> Recipe<'a> {
         let mut steps = Vec::new();
         for command in commands(text) {
-            let of_script = directory.and_then(|directory| step_of_script(&command, directory));
+            let step = step_in(&command, directory);
             if command.words.first().is_some_and(|it| it == "cd") {
                 directory = None;
             }
-            steps.push((of_script.unwrap_or_else(|| Step::of(&command)), command));
+            steps.push((step, command));
         }
         Recipe { text, steps }
     }
@@ -190,7 +190,8 @@ fn only_known_builds_around_known_tests_run_natively() {
         ("mkdir -p /tmp/shop/a; jest", Some("mkdir -p /tmp/shop/a; RECORD jest")),
         ("mkdir -p /tmp/a; jest", None),
         ("tsc >/dev/null; eslint --fix .; jest", Some("tsc >/dev/null; true; RECORD jest")),
-        ("npm install -s; jest; rm -rf a", Some("npm install -s; RECORD jest; true")),
+        ("npm ci --ignore-scripts; jest; rm a", Some("npm ci --ignore-scripts; RECORD jest; true")),
+        ("cd elsewhere; npm ci; jest", None),
         ("npm install react@17; jest", None),
         ("cp .env.test .env; jest", None),
         ("rm -rf data; jest", None),

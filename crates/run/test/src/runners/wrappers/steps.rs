@@ -21,10 +21,10 @@ const BUILDS: &[&str] = &[
     "esbuild", "tsup", "swc", "webpack", "vite build", "go build", "go generate", "go install",
     "go mod download", "go mod vendor", "go clean", "cargo build", "cargo fetch", "pip install",
     "pip3 install", "venv", "virtualenv", "uv sync", "uv venv", "uv pip install", "poetry install",
-    "pdm install", "npm ci", "mkdir -p",
+    "pdm install", "mkdir -p",
 ];
 /// These are builds too, unless they name a package, which they would add to the manifest.
-const INSTALLERS: &[&str] = &["npm install", "yarn install", "pnpm install"];
+const INSTALLERS: &[&str] = &["npm install", "npm ci", "yarn install", "pnpm install"];
 /// No test needs them. An option or a file of settings lets many of them rewrite the sources.
 #[rustfmt::skip]
 const CHECKS: &[&str] = &[
@@ -116,6 +116,12 @@ impl Step {
             Step::Unknown
         }
     }
+}
+
+/// The options of a command that installs the dependencies of a `package.json`.
+pub(super) fn options_of_installer(words: &[String]) -> Option<&[String]> {
+    let words = &words[launched_at(words).unwrap_or(0)..];
+    is_among(INSTALLERS, words).then(|| &words[2..])
 }
 
 /// Whether a command builds test programs of its own, each of which becomes a target.

@@ -94,12 +94,18 @@ fn a_secret_that_was_copied_into_code_is_masked_there_too() {
 fn a_credential_that_the_run_needs_is_packed_only_if_the_user_names_its_file() {
     let folder = require!(repository(&[(".env", "API_TOKEN=\n")]));
     folder.write(".env", &format!("API_TOKEN={TOKEN}\n"));
-    fail(&folder, ". ./.env; echo $API_TOKEN > sent");
+    fail(&folder, ". ./.env; echo refused $API_TOKEN");
     let refused = quorate(&folder, "pack out/sh-1").expect_code(2);
     assert!(refused.stderr.contains("needs a credential in") && refused.stderr.contains("/.env"));
     assert!(!refused.to_string().contains(TOKEN) && !folder.join("out/sh-1.tar.gz").exists());
     let (summary, bytes) = pack(&folder, "--include .env");
     assert!(bytes.contains(TOKEN) && summary["with_credentials"].to_string().contains(".env"));
+
+    let receiver = Workdir::new();
+    let archive = folder.join("out/sh-1.tar.gz");
+    let replay = receiver.run(&format!("replay {} --out run", archive.display())).expect_code(1);
+    let output = receiver.read("run/output.log");
+    assert!(output.contains("refused [secret:") && !replay.to_string().contains(TOKEN), "{output}");
 }
 
 #[test]

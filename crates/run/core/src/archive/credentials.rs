@@ -1,4 +1,7 @@
 //! Recognises the credentials in a file, by their form, by the name beside them, or by the file's name.
+//!
+//! This takes far more for a credential than `secrets` does. That module replaces a value in all text
+//! unchecked, so it has to be sure. Here a replay shows whether a mask does harm.
 
 use std::ops::Range;
 use std::path::Path;

@@ -30,6 +30,9 @@ pub(super) struct Manifest {
     /// The paths of those of quorate's own libraries that the run has used.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) libraries: Vec<PathBuf>,
+    /// The files that the packer has allowed to keep their credentials.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) included: Vec<PathBuf>,
 }
 
 /// A file, folder or link that the run has read, or has only looked at.

@@ -138,7 +138,7 @@ impl Candidates {
 }
 
 /// Those credentials of a file that can be recognised in any other.
-fn secrets_of(path: &Path, contents: &[u8]) -> Vec<String> {
+pub(super) fn secrets_of(path: &Path, contents: &[u8]) -> Vec<String> {
     let values = credentials_in(path, contents).into_iter().map(|range| &contents[range]);
     let texts = values.filter_map(|it| str::from_utf8(it).ok());
     texts.filter(|it| is_unguessable(it)).map(str::to_owned).collect()

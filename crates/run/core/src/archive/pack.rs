@@ -93,7 +93,7 @@ pub fn try_pack(
     let images = plan.images()?;
     let audiences = Audiences::around(&plan.project.directory);
     let contents =
-        contents(&plan, &images, &audiences, &plan.to_text(&expected)).map_err(cannot)?;
+        contents(&plan, &images, &audiences, allowed, &plan.to_text(&expected)).map_err(cannot)?;
     let secrets = known_secrets(&images, allowed, &audiences);
     let is_allowed = |member: &Member| allowed.files.contains(&member.shown);
     let candidates = Candidates::among(&contents.members, secrets, is_allowed).map_err(cannot)?;
@@ -215,6 +215,7 @@ fn contents(
     plan: &Plan,
     images: &[(&str, Arc<Image>)],
     audiences: &Audiences,
+    allowed: &Allowed,
     repro: &str,
 ) -> io::Result<Contents> {
     let (of_images, of_host) = split_uses(plan.project.host.take_uses(), images);
@@ -252,6 +253,7 @@ fn contents(
         files: entries.into_values().collect(),
         images: packed_images,
         libraries: library_paths,
+        included: allowed.files.clone(),
     };
     let names_in_images: usize = images.iter().map(|(_, image)| image.entries.len()).sum();
     let own =

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use flate2::read::GzDecoder;
 use quorate_engine::campaign::{Expected, repro};
-use quorate_history::Error;
+use quorate_history::{Error, secrets};
 use quorate_image::Image;
 use quorate_linux::host_check::require_executable_folder;
 use quorate_linux::host_files::{CopiedHost, HostFiles};
@@ -21,6 +21,7 @@ use serde::Deserialize;
 
 use super::machine::{Difference, Machine};
 use super::manifest::{FORMAT, FORMAT_WITH_IMAGES, Manifest};
+use super::masked_files::secrets_of;
 use super::{CONTENTS, GZIP_MAGIC, LIBRARIES, MANIFEST, REPRO};
 use crate::plan::{Plan, Project};
 
@@ -71,6 +72,7 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
         let lacking = || failed(io::Error::other(format!("it lacks the image {}", wanted.name)));
         wanted.packed = Some(Arc::clone(image.ok_or_else(lacking)?));
     }
+    learn_secrets(&manifest, &host);
     let host = HostFiles::Copied(Arc::new(host));
     let mut differences = Machine::this().differences_from(&manifest.machine);
     if !plan.has(Quirk::VisibleHost) {
@@ -94,6 +96,18 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
 #[deprecated(note = "use `try_unpack`")]
 pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
     try_unpack(archive, folder).map_err(|error| error.to_string())
+}
+
+/// The packer has let these files go to the receiver, but not to all who read the replay's results.
+fn learn_secrets(manifest: &Manifest, host: &CopiedHost) {
+    for path in manifest.included.iter().filter(|it| host.files.get(*it).is_some_and(|it| it.1)) {
+        let contents = std::fs::read(host.within_root(path)).unwrap_or_default();
+        let found = secrets_of(path, &contents);
+        // Masks are no secrets.
+        for secret in found.iter().filter(|it| it.bytes().any(|byte| byte != b'x')) {
+            secrets::learn(|known| known.add_given("credential", secret));
+        }
+    }
 }
 
 struct Extracted {

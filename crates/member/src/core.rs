@@ -1,11 +1,13 @@
 //! The state that all features share: configuration, time, consensus and the applied state.
 
 use quorate_mvcc::Budget;
+use quorate_raft::LogIndex;
 
 use crate::api::error::Error;
 use crate::api::request::{Response, ResponseBody};
 use crate::config::Config;
 use crate::consensus::Consensus;
+use crate::consensus::log_journal::Entry;
 use crate::disk_reads::DiskReads;
 use crate::state::AppliedState;
 use crate::time::Time;
@@ -31,6 +33,15 @@ pub(crate) struct Core {
 }
 
 impl Core {
+    /// The entries of the log that are not applied yet, committed or not.
+    pub(crate) fn unapplied_entries(&self) -> impl Iterator<Item = (LogIndex, &Entry)> {
+        let log = self.consensus.raft.log();
+        // A snapshot that is not installed yet may have replaced billions of entries.
+        let after = self.state.applied.max(log.base());
+        let indexes = (after.0 + 1..=log.last_index().0).map(LogIndex);
+        indexes.filter_map(|index| Some((index, self.consensus.journal.get(index)?)))
+    }
+
     /// The budget for a step of one kind of long work, which begins now. Each kind takes its own,
     /// so that none starves another.
     pub(crate) fn budget(&self) -> Budget {

@@ -9,6 +9,7 @@ use quorate_raft::NodeId;
 use tokio::sync::watch;
 
 use crate::options::Url;
+use crate::peer::Strangers;
 
 /// The addresses of at most this many callers are kept, since any id may be admitted for a while.
 const MAX_CALLERS: usize = 64;
@@ -18,6 +19,7 @@ const MAX_CALLERS: usize = 64;
 pub(crate) struct MemberRegistry {
     peers: Arc<Mutex<Peers>>,
     admission: watch::Sender<Admission>,
+    pub(crate) strangers: Strangers,
 }
 
 #[derive(Debug, Default)]

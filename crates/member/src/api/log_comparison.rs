@@ -33,6 +33,11 @@ pub struct LogQuestion {
     /// Its last entry.
     #[prost(message, required, tag = "3")]
     pub(crate) last: EntryId,
+    /// The first request of the last term in which it has applied one.
+    #[prost(message, optional, tag = "4")]
+    pub(crate) sample: Option<Sample>,
+    #[prost(bool, tag = "5")]
+    pub(crate) has_leader: bool,
 }
 
 /// See [`LogMessage::Answer`].

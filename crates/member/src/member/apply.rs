@@ -119,7 +119,7 @@ impl Member {
             self.core.state.store.count_work(ENTRY_WORK);
             let entry = self.core.consensus.journal.get(index);
             let entry = entry.expect("a committed entry is in the log");
-            self.peer_logs.past.note_entry(entry.term, index);
+            self.core.state.past.note_entry(entry.term, index);
             if entry.kind == EntryKind::Change {
                 let context = conf_change::context(&entry.payload);
                 let (_, configuration) = self.core.consensus.raft.membership().at(index);
@@ -135,7 +135,7 @@ impl Member {
             let (header, request) = codec::decode(&entry.payload).unwrap_or_else(|error| {
                 panic!("committed entry {index} cannot be decoded: {error}")
             });
-            self.peer_logs.past.note_request(entry.term, index, header.id);
+            self.core.state.past.note_request(header.id);
             let result = self.attempt_request(index, &header, &request, disk)?;
             *needed_space |= request.needs_space();
             self.core.state.applied = index;

@@ -2,7 +2,6 @@
 
 use quorate_auth::{Request as AuthRequest, is_vouched};
 use quorate_mvcc::Revision;
-use quorate_raft::LogIndex;
 
 use super::Member;
 use crate::api::error::Error;
@@ -56,10 +55,9 @@ impl Member {
 
     /// Whether an entry that is not applied yet enables authentication.
     fn may_enable_auth(&self) -> bool {
-        let log = self.core.consensus.raft.log();
-        let after = self.core.state.applied.max(log.base());
-        (after.0 + 1..=log.last_index().0)
-            .filter_map(|index| self.entry(LogIndex(index)))
+        self.core
+            .unapplied_entries()
+            .map(|(_, entry)| entry)
             .filter(|entry| entry.payload.len() < MAX_ENABLING_BYTES)
             .any(|entry| entry.request() == Some(Request::Auth(AuthRequest::Enable)))
     }

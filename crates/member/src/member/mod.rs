@@ -63,6 +63,7 @@ use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
 use crate::state::cluster_metadata::ClusterState;
 use crate::state::gate::Gate;
+use crate::state::past_terms::PastTerms;
 use crate::time::{Elapsed, Time};
 
 /// One member of a cluster.
@@ -130,6 +131,7 @@ impl Member {
         let first = config.first_request_id;
         let InitialState { store, kept } = state;
         let cluster = kept.back().map(|state| ClusterState::of(&state.manifest));
+        let past = kept.back().map(|state| PastTerms::of(&state.manifest));
         let applied = kept.back().map_or(LogIndex::ZERO, |state| state.snapshot.index);
         let read_lease = ReadLease::new(config.election_timeout_ns, config.clock_drift_ppm);
         let mut member = Member {
@@ -165,6 +167,7 @@ impl Member {
                     store,
                     cluster: cluster.unwrap_or_default(),
                     applied,
+                    past: past.unwrap_or_default(),
                     gate: Gate::default(),
                 },
                 disk_reads: DiskReads::default(),

@@ -12,6 +12,7 @@ use crate::core::Core;
 use crate::features::snapshots::PendingSnapshot;
 use crate::features::snapshots::load_received::SnapshotLoader;
 use crate::state::cluster_metadata::ClusterState;
+use crate::state::past_terms::PastTerms;
 
 impl Member {
     /// Compacts the log if the snapshot that was being written is durable.
@@ -71,6 +72,7 @@ impl Member {
             "the snapshot is ahead of the applied index"
         );
         state.cluster = ClusterState::of(&replacement.manifest);
+        state.past = PastTerms::of(&replacement.manifest);
         state.applied = replacement.snapshot.index;
         self.requests.proposals.skipped_entries();
         self.leases.stop_counting();

@@ -4,10 +4,12 @@ use quorate_raft::{Change, MembershipChange};
 
 use super::Member;
 use crate::api::error::Error;
+use crate::api::log_comparison::LogQuestion;
 use crate::api::members::{KnownMember, MembersRequest};
 use crate::api::request::ResponseBody;
 use crate::codec::conf_change;
 use crate::features::membership::admission::Admission;
+use crate::features::membership::peer_logs;
 
 impl Member {
     /// Sets the members that this one knew at its first start. They supply the names and addresses
@@ -20,6 +22,13 @@ impl Member {
     #[must_use]
     pub fn admission(&self) -> &Admission {
         &self.admission
+    }
+
+    /// What this member asks a peer that refuses it as [unknown](crate::Standing::Unknown). That
+    /// peer's driver hands the question to its member, and the answer back.
+    #[must_use]
+    pub fn log_question(&self) -> LogQuestion {
+        peer_logs::question(&self.core)
     }
 
     /// Whether there is another member that a repair can ask.

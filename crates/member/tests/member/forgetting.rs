@@ -150,6 +150,27 @@ fn guarantee_38_a_peer_that_returns_to_another_history_halts_before_it_answers()
 }
 
 #[test]
+fn guarantee_38_a_history_is_told_apart_after_its_log_is_compacted_and_its_members_have_restarted()
+{
+    for forget in [with_old_copy, with_empty_disks] {
+        for own_writes in [5, 100] {
+            let mut group = forget(own_writes);
+            assert!(stand_apart(&mut group, 1));
+            for _ in 0..300 {
+                group.ask(1, put("other", "history"));
+                settle_apart(&mut group, KNOWING);
+            }
+            (1..3).for_each(|member| drop(group.power_loss(member)));
+            assert!(stand_apart(&mut group, 2));
+            group.beat(2);
+            let [(0, HaltReason::Diverged { .. })] = group.halted[..] else {
+                panic!("with {own_writes} writes, these halt: {:?}", group.halted);
+            };
+        }
+    }
+}
+
+#[test]
 fn guarantee_38_an_old_copy_does_not_commit_entries_that_were_replaced() {
     let mut group = Group::led(3);
     for _ in 0..3 {
@@ -198,6 +219,7 @@ fn guarantee_38_a_running_follower_halts_at_another_history_of_its_own_term() {
                 !is_lost
             });
         }
+        group.now.0 += 1;
         let read = group.ask(0, get("k"));
         group.beat(winner);
         assert!(matches!(group.halted[..], [(0, HaltReason::Diverged { .. })]), "{winner} {lost}");

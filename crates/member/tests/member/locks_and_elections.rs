@@ -251,17 +251,23 @@ fn guarantee_35_a_holder_keeps_its_lock_wherever_it_abandons_a_second_call() {
     }
 }
 
+/// Two calls with one lease have waited for a lock, which has just become free.
+fn with_two_calls_at_the_front() -> (Group, [Acquisition; 2]) {
+    let mut group = with_leases(3);
+    let first = held(&mut group, &mut lock(1));
+    let mut calls = [lock(2), lock(2)];
+    for call in &mut calls {
+        waits_for(&mut group, call);
+    }
+    leave(&mut group, Departure::unlock(first.key));
+    (group, calls)
+}
+
 #[test]
 fn guarantee_35_of_two_calls_that_wait_with_one_lease_either_may_be_abandoned_after_the_other_succeeds()
  {
     for winner in [0, 1] {
-        let mut group = with_leases(3);
-        let first = held(&mut group, &mut lock(1));
-        let mut calls = [lock(2), lock(2)];
-        for call in &mut calls {
-            waits_for(&mut group, call);
-        }
-        leave(&mut group, Departure::unlock(first.key));
+        let (mut group, mut calls) = with_two_calls_at_the_front();
         calls[winner].woken();
         let place = held(&mut group, &mut calls[winner]);
         abandon(&mut group, &calls[1 - winner]);
@@ -281,13 +287,7 @@ fn guarantee_35_a_late_unlock_spares_the_lock_that_its_client_has_taken_again() 
 
 #[test]
 fn a_client_that_abandons_all_its_calls_leaves_the_queue() {
-    let mut group = with_leases(3);
-    let first = held(&mut group, &mut lock(1));
-    let mut calls = [lock(2), lock(2)];
-    for call in &mut calls {
-        waits_for(&mut group, call);
-    }
-    leave(&mut group, Departure::unlock(first.key));
+    let (mut group, calls) = with_two_calls_at_the_front();
     calls.iter().for_each(|call| abandon(&mut group, call));
     held(&mut group, &mut lock(3));
 }

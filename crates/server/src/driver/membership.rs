@@ -33,6 +33,7 @@ impl MembershipTracker {
             member.note_removal();
         }
         self.registry.update(member.peers(), member.admission());
+        self.registry.strangers.set_own_question(member.log_question());
         let urls = self.registry.urls();
         if urls != self.urls {
             links.update(urls.clone());

@@ -23,7 +23,7 @@ use tonic::transport::{self, Channel, Endpoint};
 use tracing::{info, warn};
 
 use super::protocol_version::Versions;
-use super::wire;
+use super::{strangers, wire};
 use crate::fault_injection::Faults;
 use crate::member_channel::MemberHandle;
 use crate::member_registry::{MemberName, MemberRegistry};
@@ -188,6 +188,8 @@ impl Links {
             if sent.is_err() {
                 counts.lost(1);
             }
+        } else {
+            self.names.strangers.keep(message);
         }
     }
 }
@@ -273,12 +275,17 @@ impl Peer {
     }
 
     /// Turns the end of a call into the reason why the connection has ended.
-    fn disconnect_reason<T>(&self, ended: Result<T, tonic::Status>) -> Disconnect {
+    async fn disconnect_reason<T>(&self, ended: Result<T, tonic::Status>) -> Disconnect {
         Disconnect::Lost(match ended {
             Ok(_) => "it closed the connection".to_owned(),
             Err(status) => {
                 if status.code() == REMOVED_CODE {
                     self.removed.store(true, Ordering::Relaxed);
+                }
+                if let Some(answer) = strangers::answer_in(&status) {
+                    let answer = answer.between(NodeId(self.hello.to), NodeId(self.hello.from));
+                    // The member may have ended.
+                    let _ = self.member.notify(Input::Peer(answer)).await;
                 }
                 status.message().to_owned()
             }
@@ -311,11 +318,12 @@ impl Peer {
         if let Ok(urls) = self.names.own_urls(NodeId(self.hello.from)).join(",").parse() {
             request.metadata_mut().insert(URLS_HEADER, urls);
         }
+        self.names.strangers.add_question(request.metadata_mut());
         let mut call = Box::pin(client.deliver(request));
         let (settles, mut settled) = (Instant::now() + MIN_ESTABLISHED_AGE, None);
         loop {
             let message = tokio::select! {
-                ended = &mut call => return self.disconnect_reason(ended),
+                ended = &mut call => return self.disconnect_reason(ended).await,
                 () = sleep_until(settles), if settled.is_none() => {
                     reachability.connected(&self.name());
                     settled = Some(self.counts.connected());
@@ -328,7 +336,7 @@ impl Peer {
             let frame = wire::to_frame(message);
             self.counts.sent(frame.encoded_len());
             tokio::select! {
-                ended = &mut call => return self.disconnect_reason(ended),
+                ended = &mut call => return self.disconnect_reason(ended).await,
                 sent = frames.send(frame) => {
                     if sent.is_err() {
                         return Disconnect::Lost("the connection broke".to_owned());

@@ -12,6 +12,7 @@ use quorate_proto::quoratepb::{
 use quorate_raft::NodeId;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
@@ -82,8 +83,20 @@ impl PeerService {
                 self.own.0
             )));
         }
-        let from = NodeId(from);
-        check_standing(from, self.members.standing(from)).map(|()| from)
+        Ok(NodeId(from))
+    }
+
+    /// Refuses a caller that is no member. An unknown one can still compare its log with ours.
+    async fn check_caller(&self, caller: NodeId, headers: &MetadataMap) -> Result<(), Status> {
+        let (standing, strangers) = (self.members.standing(caller), &self.members.strangers);
+        if standing == Standing::Unknown
+            && !self.faults.is_partitioned()
+            && let Some(question) = strangers.hear(headers)
+        {
+            // The member may have ended.
+            let _ = self.member.notify(Input::Peer(question.between(caller, self.own))).await;
+        }
+        check_standing(caller, standing).map_err(|refusal| strangers.with_answer(refusal, caller))
     }
 
     /// Hands a peer's messages to the member, until the peer closes the connection.
@@ -167,11 +180,14 @@ impl Peer for PeerService {
         let urls = request.metadata().get(URLS_HEADER).and_then(|urls| urls.to_str().ok());
         let urls = urls.unwrap_or_default().split(',').filter_map(|url| url.parse().ok()).collect();
         let admission = request.extensions().get::<Admission>().cloned().unwrap_or_default();
+        let headers = request.metadata().clone();
         let mut frames = request.into_inner();
         let mut stop = self.stop.clone();
         let mut peer = None;
         let listen = async {
-            let greeted = *peer.insert(self.check_greeting(frames.message().await?)?);
+            let greeted = self.check_greeting(frames.message().await?)?;
+            self.check_caller(greeted, &headers).await?;
+            peer = Some(greeted);
             versions.check()?;
             self.members.note_caller(greeted, urls);
             admission.grant();

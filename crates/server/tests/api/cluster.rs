@@ -25,7 +25,7 @@ pub(crate) fn encrypted_members(folder: &Path, count: usize) -> Vec<Options> {
     at(folder, urls.collect::<Result<_, _>>().expect("these are URLs"))
 }
 
-fn at(folder: &Path, urls: Vec<Url>) -> Vec<Options> {
+pub(crate) fn at(folder: &Path, urls: Vec<Url>) -> Vec<Options> {
     let cluster: Vec<_> =
         NAMES.iter().zip(&urls).map(|(name, url)| format!("{name}={url}")).collect();
     let cluster = cluster.join(",").parse().expect("a cluster");

@@ -1,17 +1,19 @@
 //! Tests disaster recovery: restored members, and a forced new cluster.
 
 use std::path::Path;
+use std::time::Duration;
 
 use quorate_backup::Backup;
+use quorate_member::HaltReason;
 use quorate_proto::etcdserverpb::{MemberListRequest, SnapshotRequest, StatusRequest};
 use quorate_server::client::{self, ClusterClient, MaintenanceClient};
 use quorate_server::{InitialState, Options, RunError, Settings};
 use tempfile::TempDir;
 use tonic::Code;
 
-use crate::cluster::members;
+use crate::cluster::{at, members};
 use crate::membership::{add, members_of};
-use crate::support::{Running, TEST_TIMEOUT, all, alone, put, refusal, until_ok};
+use crate::support::{Running, TEST_TIMEOUT, all, alone, free_urls, put, refusal, until_ok};
 
 /// The backup of a store with one key.
 async fn backup_with(folder: &Path, value: &str) -> Backup {
@@ -180,4 +182,90 @@ async fn a_member_that_starts_without_a_quorum_shows_itself_but_no_data() {
     until_ok(|| async { maintenance.clone().snapshot(SnapshotRequest {}).await }).await;
     second.stop().await;
     alone.stop().await;
+}
+
+fn copy_folder(from: &Path, to: &Path) {
+    let copied = std::process::Command::new("cp").arg("-r").args([from, to]).status();
+    assert!(copied.expect("cp starts").success());
+}
+
+/// Adds a member to a running cluster, and starts it.
+async fn grow(server: &Running, options: &[Options]) -> (Running, Options) {
+    let new = options.last().expect("the new member's options are the last");
+    add(server, &new.listen_peer_urls[0], false).await;
+    let joins = Options { initial_state: InitialState::Existing, ..new.clone() };
+    let mut joined = Running::start(&joins).await;
+    joined.is_ready().await;
+    (joined, joins)
+}
+
+async fn assert_diverges(server: Running) {
+    let ended = tokio::time::timeout(TEST_TIMEOUT, server.ended()).await.expect("it stops in time");
+    let is_diverged =
+        matches!(ended, Err(RunError::Halted { reason: HaltReason::Diverged { .. }, .. }));
+    assert!(is_diverged, "{ended:?}");
+}
+
+#[tokio::test]
+async fn a_founder_that_has_forgotten_its_peers_stops_or_rejoins_and_they_go_on() {
+    for has_copy in [true, false] {
+        let folder = TempDir::new().expect("a folder");
+        let urls = free_urls(3);
+        let founder = at(folder.path(), urls[..1].to_vec()).remove(0);
+        let old = Options { data_dir: folder.path().join("old"), ..founder.clone() };
+        start_ready(std::slice::from_ref(&founder)).await.remove(0).stop().await;
+        if has_copy {
+            copy_folder(&founder.data_dir, &old.data_dir);
+        }
+        let first = start_ready(&[founder]).await.remove(0);
+        let (second, _) = grow(&first, &at(folder.path(), urls[..2].to_vec())).await;
+        let (third, _) = grow(&first, &at(folder.path(), urls)).await;
+        first.stop().await;
+        write(&second, "key", "acknowledged").await;
+
+        // It rejoins if its leader reaches it before it has begun a history of its own.
+        let forgetful = Running::start(&old).await;
+        let mut client = forgetful.client();
+        let has_rejoined = async {
+            while !client.range(all()).await.is_ok_and(|found| found.count == 1) {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::select! {
+            () = assert_diverges(forgetful) => {}
+            () = has_rejoined => {}
+        }
+        assert_eq!(values(&third).await, ["acknowledged"]);
+        second.stop().await;
+        third.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_member_stops_if_old_copies_refuse_it_as_a_stranger() {
+    let folder = TempDir::new().expect("a folder");
+    let urls = free_urls(3);
+    let founders = at(folder.path(), urls[..2].to_vec());
+    for server in start_ready(&founders).await {
+        server.stop().await;
+    }
+    let copies = Vec::from_iter(founders.iter().map(|founder| {
+        let data_dir = founder.data_dir.with_extension("old");
+        copy_folder(&founder.data_dir, &data_dir);
+        Options { data_dir, ..founder.clone() }
+    }));
+    let servers = start_ready(&founders).await;
+    let (joined, newcomer) = grow(&servers[0], &at(folder.path(), urls)).await;
+    write(&joined, "key", "acknowledged").await;
+    for server in servers.into_iter().chain([joined]) {
+        server.stop().await;
+    }
+
+    let servers = start_ready(&copies).await;
+    write(&servers[0], "key", "another history").await;
+    assert_diverges(Running::start(&newcomer).await).await;
+    assert_eq!(values(&servers[1]).await, ["another history"]);
+    for server in servers {
+        server.stop().await;
+    }
 }

@@ -142,13 +142,10 @@ fn has_empty_log(core: &Core) -> bool {
 /// Whether this member has an announcement of another one, since that one last joined. Entries that
 /// are not applied count too: after a restart a member may apply nothing until there is a leader.
 fn has_started(id: NodeId, core: &Core) -> bool {
-    let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);
+    let raft = &core.consensus.raft;
     let known = core.state.cluster.members.get(id);
     let mut has_started = known.is_some_and(|known| !known.attributes.name.is_empty());
-    // A snapshot that is not installed yet may have replaced billions of entries.
-    let after = core.state.applied.max(raft.log().base());
-    for index in (after.0 + 1..=raft.log().last_index().0).map(LogIndex) {
-        let Some(entry) = journal.get(index) else { continue };
+    for (index, entry) in core.unapplied_entries() {
         if entry.kind == EntryKind::Change {
             has_started &= raft.membership().at(index).1.contains(id);
         } else if let Ok((_, Request::Members(MembersRequest::Publish { id: publisher, .. }))) =

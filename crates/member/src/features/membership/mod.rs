@@ -4,6 +4,5 @@
 pub(crate) mod admission;
 pub(crate) mod announce_attributes;
 pub(crate) mod first_start_check;
-mod past_terms;
 pub(crate) mod peer_logs;
 pub(crate) mod strict_reconfiguration;

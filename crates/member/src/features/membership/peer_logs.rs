@@ -14,12 +14,15 @@
 //!
 //! If the peer that knows is away, the others may begin a second history. So a member also compares
 //! its log with that of each new leader, and halts if the two cannot both be right.
+//!
+//! A copy may be so old that it refuses the peer as a stranger. It then still answers, and the peer
+//! halts. But a copy from when the member was alone has had no quorum's consent, so it halts itself if
+//! the stranger's cluster is at work.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_raft::{Body, LogIndex, Message, NodeId, Term};
 
-use super::past_terms::PastTerms;
 use crate::action_queue::Actions;
 use crate::api::inputs_and_outputs::{HaltReason, Output};
 use crate::api::log_comparison::{EntryId, LogAnswer, LogMessage, LogQuestion, Sample};
@@ -45,7 +48,6 @@ pub(crate) struct PeerLogs {
     /// Members that have asked this one. A copy from before they joined does not list them.
     askers: BTreeSet<NodeId>,
     comparison: Option<Comparison>,
-    pub(crate) past: PastTerms,
 }
 
 /// The comparison with the leader, since the member last had none. Members that have forgotten can
@@ -145,12 +147,18 @@ impl PeerLogs {
                 self.comparison = Some(Comparison { leader, term, question, asked_at: core.now });
             }
         }
-        self.repeat_question(core, actions);
+        self.ask_leader(core, actions);
     }
 
-    /// Asks the leader, unless it has answered. Before a request for a read index, this makes the
-    /// answer come first.
+    /// Before a request for a read index, this makes the leader's answer come first.
     pub(crate) fn repeat_question(&mut self, core: &Core, actions: &mut Actions) {
+        if self.comparison.as_ref().is_some_and(|open| open.asked_at < core.now) {
+            self.ask_leader(core, actions);
+        }
+    }
+
+    /// Does nothing once it has answered.
+    fn ask_leader(&mut self, core: &Core, actions: &mut Actions) {
         if let Some(open) = &mut self.comparison
             && let Some(question) = open.question
             && open.term >= core.consensus.raft.term()
@@ -168,14 +176,20 @@ impl PeerLogs {
         actions: &mut Actions,
     ) {
         match message {
+            // Only its own leader can stop a member that has one.
+            LogMessage::Question(question) if question.has_leader && is_stranger(from, core) => {
+                if let Some(entry) = missing_entry(question, core).filter(|_| leads_alone(core)) {
+                    actions.halt(HaltReason::Diverged { peer: from, index: entry.get().1 });
+                }
+            }
             LogMessage::Question(question) => {
-                let answer = LogMessage::Answer(answer(from, question, &self.past, core));
+                let answer = LogMessage::Answer(answer(from, question, core));
                 actions.output(Output::Send(answer.between(core.config.id, from)));
                 self.askers.insert(from);
                 self.committed = self.committed.max(question.committed.get());
                 self.update_expectation(core);
             }
-            LogMessage::Answer(answer) => match contradiction(answer, &self.past, core) {
+            LogMessage::Answer(answer) => match contradiction(answer, core) {
                 // A member of an abandoned history must not stop the cluster that has replaced it.
                 Some(_) if !is_peer(from, core) => {}
                 Some(index) => actions.halt(HaltReason::Diverged { peer: from, index }),
@@ -219,33 +233,42 @@ fn is_peer(id: NodeId, core: &Core) -> bool {
     core.consensus.raft.leader() == Some(id) || core.consensus.repair_peers().contains(&id)
 }
 
-fn question(core: &Core) -> LogQuestion {
+/// A leader answers a member that it has only just removed, like any follower.
+fn is_stranger(id: NodeId, core: &Core) -> bool {
+    let followers = core.consensus.raft.view().progress;
+    !is_peer(id, core) && followers.iter().all(|follower| follower.id != id)
+}
+
+fn leads_alone(core: &Core) -> bool {
+    core.consensus.leads() && core.consensus.raft.may_stand_at_start()
+}
+
+pub(crate) fn question(core: &Core) -> LogQuestion {
     let raft = &core.consensus.raft;
-    let committed = EntryId::new(raft.committed());
-    LogQuestion { term: raft.term().0, committed, last: last_entry(core) }
+    LogQuestion {
+        term: raft.term().0,
+        committed: EntryId::new(raft.committed()),
+        last: last_entry(core),
+        sample: core.state.past.samples().next(),
+        has_leader: raft.leader().is_some(),
+    }
 }
 
 fn ask(peer: NodeId, question: LogQuestion, core: &Core, actions: &mut Actions) {
     actions.output(Output::Send(LogMessage::Question(question).between(core.config.id, peer)));
 }
 
-fn answer(to: NodeId, question: LogQuestion, past: &PastTerms, core: &Core) -> LogAnswer {
+fn answer(to: NodeId, question: LogQuestion, core: &Core) -> LogAnswer {
     let raft = &core.consensus.raft;
     let (last_term, last_index) = question.last.get();
     let (agreement, _) = raft.log().last_not_above(last_index, last_term);
     let earlier = (1..=agreement.0).rev().take(MAX_SAMPLE_DISTANCE);
-    let compacted = past.samples().filter(|sample| {
+    let compacted = core.state.past.samples().filter(|sample| {
         let (term, index) = sample.entry.get();
         term <= last_term && index <= last_index
     });
     let mut samples = earlier.filter_map(|index| sample_at(LogIndex(index), core)).chain(compacted);
     let follower = raft.view().progress.iter().find(|follower| follower.id == to);
-    // A leader has all entries that were committed up to its term.
-    let (term, index) = question.committed.get();
-    let own_term = raft.log().term(index).or_else(|| past.term(index));
-    let is_missing = core.consensus.leads()
-        && raft.term().0 >= question.term
-        && (index > raft.log().last_index() || own_term.is_some_and(|own| own != term));
     LogAnswer {
         term: raft.term().0,
         committed: EntryId::new(raft.committed()),
@@ -255,19 +278,39 @@ fn answer(to: NodeId, question: LogQuestion, past: &PastTerms, core: &Core) -> L
         acknowledged: follower.and_then(|follower| {
             Some(EntryId::new((raft.log().term(follower.matched)?, follower.matched)))
         }),
-        lacks: is_missing.then_some(question.committed),
+        lacks: missing_entry(question, core),
     }
 }
 
-/// The entry at which an answer shows that the peer has another history.
-fn contradiction(answer: LogAnswer, past: &PastTerms, core: &Core) -> Option<LogIndex> {
-    let excluded = Some(answer.committed).filter(|it| core.consensus.raft.excludes(it.get()));
-    let replaced = answer.sample.filter(|sample| {
-        let (_, index) = sample.entry.get();
-        let mut own = sample_at(index, core).into_iter().chain(past.samples());
-        own.any(|own| own.entry == sample.entry && own != *sample)
+/// A committed entry of the asker that this member would have to have, and lacks. A leader has all
+/// that were committed up to its term, and nobody can have a later term than the only voter.
+fn missing_entry(question: LogQuestion, core: &Core) -> Option<EntryId> {
+    let raft = &core.consensus.raft;
+    if !(core.consensus.leads() && raft.term().0 >= question.term || leads_alone(core)) {
+        return None;
+    }
+    let (term, index) = question.committed.get();
+    let own_term = raft.log().term(index).or_else(|| core.state.past.term(index));
+    let is_missing = index > raft.log().last_index() || own_term.is_some_and(|own| own != term);
+    is_missing.then_some(question.committed).or_else(|| replaced_entry(question.sample, core))
+}
+
+/// The entry of a peer's sample, if this member has something else in the same place and term.
+fn replaced_entry(sample: Option<Sample>, core: &Core) -> Option<EntryId> {
+    let sample = sample?;
+    let (term, index) = sample.entry.get();
+    let is_no_request = core.consensus.journal.get(index).is_some_and(|own| {
+        own.term == term && (own.kind == EntryKind::Change || own.payload.is_empty())
     });
-    let entry = answer.lacks.or(excluded).or(replaced.map(|sample| sample.entry));
+    let mut own = sample_at(index, core).into_iter().chain(core.state.past.samples());
+    let is_other_request = own.any(|own| own.entry == sample.entry && own != sample);
+    (is_no_request || is_other_request).then_some(sample.entry)
+}
+
+/// The entry at which an answer shows that the peer has another history.
+fn contradiction(answer: LogAnswer, core: &Core) -> Option<LogIndex> {
+    let excluded = Some(answer.committed).filter(|it| core.consensus.raft.excludes(it.get()));
+    let entry = answer.lacks.or(excluded).or_else(|| replaced_entry(answer.sample, core));
     entry.map(|entry| entry.get().1)
 }
 

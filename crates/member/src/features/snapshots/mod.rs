@@ -117,7 +117,7 @@ impl Snapshots {
         let term = raft.log().term(index).expect("the log has the last applied entry");
         let (_, configuration) = raft.membership().at(index);
         let snapshot = Snapshot { index, term, configuration: configuration.clone() };
-        let manifest = core.state.store.checkpoint(core.state.cluster.encode());
+        let manifest = core.state.checkpoint();
         self.write(StoredSnapshot { snapshot, manifest }, false, core);
     }
 

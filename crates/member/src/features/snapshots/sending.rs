@@ -49,9 +49,9 @@ impl Snapshots {
             .clone();
         // The snapshot may name damaged files. A new one needs a new index, which the leader may
         // be unable to commit without this follower. Until then the store has the same state.
-        let store = &mut core.state.store;
+        let store = &core.state.store;
         if self.needs_new && core.state.applied == snapshot.index && !store.is_in_long_write() {
-            state.manifest = store.checkpoint(core.state.cluster.encode());
+            state.manifest = core.state.checkpoint();
         }
         let data = state.manifest.encode();
         self.outgoing.retain(|outgoing| outgoing.to != to);

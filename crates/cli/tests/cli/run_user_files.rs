@@ -113,21 +113,21 @@ fn an_answer_that_cannot_be_judged_is_refused() {
 }
 
 #[test]
-fn a_replay_says_that_the_kernel_has_changed_since_its_record() {
+fn a_replay_that_diverges_says_that_another_release_has_recorded_it() {
     let folder = require!(folder_with(CLUSTER));
     folder.write("verdict.sh", "false\n");
     folder.run(ONE_SEED).expect_code(1);
     let repro = fs::read_to_string(folder.join("out/cluster-1/repro.toml")).expect("it is there");
-    let is_kept = |line: &&str| !line.starts_with("kernel = ");
-    let old = |line: &str| {
-        if line.starts_with("trace_hash") { "trace_hash = '0123456789abcdef'" } else { line }
-            .to_owned()
-    };
-    let old = Vec::from_iter(repro.lines().filter(is_kept).map(old)).join("\n");
+    let old = repro.lines().map(|line| match line.split_once(" = ") {
+        Some(("trace_hash", _)) => "trace_hash = '0123456789abcdef'",
+        Some(("version", _)) => "version = '0.6.0'",
+        _ => line,
+    });
+    let old = Vec::from_iter(old).join("\n");
     folder.write("out/cluster-1/old.toml", &old);
     let says_so = |name: &str| {
         let run = folder.run(&format!("replay out/cluster-1/{name}.toml")).expect_code(1);
-        run.stderr.contains("its simulated kernel has been corrected since")
+        run.stderr.contains("quorate 0.6.0 has recorded this run")
     };
     assert_eq!([says_so("repro"), says_so("old")], [false, true]);
 }

@@ -61,9 +61,6 @@ impl Subject for Cluster {
         let of_nodes = nodes.map(|node| (&node.image, &node.container, node.service.as_ref()));
         let of_clients = clients.container.iter().map(|it| (&clients.found_image, it, None));
         for (image, container, service) in of_nodes.chain(of_clients) {
-            // The campaigns of 0.6.0 knew no published ports, and can still be resumed.
-            let mut container = container.clone();
-            container.machine.published.clear();
             let parts = (image.as_ref().map(|image| &image.digest), container, service);
             std::hash::Hasher::write(&mut hasher, &serde_json::to_vec(&parts).unwrap_or_default());
         }

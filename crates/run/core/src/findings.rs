@@ -23,7 +23,7 @@ pub struct ClusterFindings {
     pub unchecked_services: RunCounts,
     /// The runs in which all commands have succeeded without ever serving, as a test does.
     pub(crate) runs_without_server: u64,
-    /// Whether a run has gathered the rest. Those of 0.6.0 have not.
+    /// Whether a run has gathered the rest.
     pub(crate) has_judged_errors: bool,
     pub(crate) has_planned_faults: bool,
     pub(crate) has_injected_faults: bool,

@@ -80,6 +80,10 @@ impl FrontEnd for CrashPlan {
     fn max_reported_steps(&self, _: &[TraceEvent]) -> Option<usize> {
         Some(0)
     }
+
+    fn judges_errors(&self) -> bool {
+        false
+    }
 }
 
 /// Whether it is a run of `quorate crash`.

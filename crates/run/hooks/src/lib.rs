@@ -43,7 +43,7 @@ pub static LIBRARIES: Libraries = Libraries {
     coverage: include_bytes!(concat!(env!("OUT_DIR"), "/current/libquorate_coverage.so")),
 };
 
-/// For the runs that older releases have stored. The number of a message is that of its call.
+/// For runs with the host's layout. The number of a message is that of its call.
 #[cfg(not(injected))]
 pub static LIBRARIES_WITHOUT_CARRIER: Libraries = Libraries {
     hooks: include_bytes!(concat!(env!("OUT_DIR"), "/without_carrier/libquorate_hooks.so")),

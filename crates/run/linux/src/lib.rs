@@ -31,7 +31,6 @@
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
 //! | `processor_features` | what the simulated processor has only if the real one does |
-//! | `quirks` | the behaviour of old releases, for their stored runs |
 //! | `strace_line` | what `strace` hands out |
 //!
 //! Those from `host_check` on exist on every platform, so that a stored run can be read anywhere. The others need
@@ -61,7 +60,6 @@ pub mod observations;
 pub mod path_shapes;
 pub mod places;
 pub mod processor_features;
-pub mod quirks;
 pub mod request_points;
 pub mod strace_line;
 pub mod sysctls;
@@ -111,7 +109,7 @@ const HOOK_LIBRARY: &str = "/quorate/hooks.so";
 const COVERAGE_LIBRARY: &str = "/quorate/coverage.so";
 /// The agent that orders hash collections and JUnit's tests.
 const JAVA_TESTS_LIBRARY: &str = "/quorate/java-tests.so";
-/// Where machines have the script of `kernel::SdkFiles`.
+/// Where machines have the script of `kernel::Config::stop_faults_script`.
 pub const STOP_FAULTS_PROGRAM: &str = "/usr/bin/antithesis-stop-faults";
 /// Each machine has these to itself, and they are empty after a loss of power.
 pub const TEMPORARY_FOLDERS: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];

@@ -13,8 +13,7 @@ pub(crate) fn contents<'a>(host: &'a HostFiles, path: &Path, hides_host: bool) -
     Some(host.copied().and_then(|it| it.libraries.get(path)).map_or(own, Vec::as_slice))
 }
 
-/// That of this build. The trace of a stored run depends on its code, so a plan without `hides_host`
-/// gets the one of its time.
+/// That of this build. A plan without `hides_host` gets one whose messages need no carrier.
 fn built_in(path: &Path, hides_host: bool) -> Option<&'static [u8]> {
     let (of_sdks, of_runtimes) = match hides_host {
         true => (&sdk_library::IMAGE, quorate_hooks::LIBRARIES),

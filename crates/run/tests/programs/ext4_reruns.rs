@@ -16,7 +16,7 @@ use crate::{cluster, run, tests};
 /// commits the snapshot's index to the old database, which is still open.
 const INSTALLS_SNAPSHOT: &str = "echo 2 new > snap; sync snap .; exec 3<> db; mv snap db; \
                                  printf 2 >&3; sync --data /dev/fd/3";
-pub(crate) const REPLACES_WITHOUT_SYNC: &str = "echo 2 new > snap; mv snap db; sync .";
+const REPLACES_WITHOUT_SYNC: &str = "echo 2 new > snap; mv snap db; sync .";
 /// Only a journal that keeps the order of changes has the name within the new folder.
 const LINKS_INTO_NEW_FOLDER: &str = "mkdir v2; echo 2 new > v2/db; sync v2/db; ln -s v2/db link; \
                                      mv link db; sync .";
@@ -31,7 +31,7 @@ pub(crate) fn tests() -> Vec<Trial> {
 }
 
 /// A node that loses power after `change`, and has to find its old or its new data.
-pub(crate) fn losing_power_after(change: &str) -> Cluster {
+fn losing_power_after(change: &str) -> Cluster {
     cluster(&format!(
         "length = '2s'\n[nodes]\nready = 'up'\nprepare = 'echo 1 old > {{data}}/db'\n\
          command = \"cd {{data}}; grep -qx -e '1 old' -e '2 new' db || exit 1; echo up; sleep 0.5; \

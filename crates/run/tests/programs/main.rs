@@ -34,6 +34,7 @@ mod layout;
 mod maelstrom;
 mod maelstrom_node;
 mod operator_procedures;
+mod other_releases;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod outer_profiles;
 #[cfg(unix)]
@@ -43,7 +44,6 @@ mod preemption;
 mod printed_errors;
 mod processes_and_processor;
 mod quiet_periods;
-mod quirks;
 mod request_faults;
 mod sample_store;
 mod sdk_library;
@@ -134,7 +134,7 @@ fn main() {
                 with_own_layout(outer_profiles::tests()),
                 coverage::tests(),
                 quiet_periods::tests(),
-                with_own_layout(quirks::tests()),
+                with_own_layout(other_releases::tests()),
                 request_faults::tests(),
                 known_failures::tests(),
                 #[cfg(unix)]

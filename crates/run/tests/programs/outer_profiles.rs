@@ -17,7 +17,7 @@ use crate::search::search;
 use crate::simulated_linux::script;
 use crate::{hooks, output, run, sdk_library, tests};
 
-/// Linux has no such calls. The messages of older releases had these numbers.
+/// Linux has no such calls. Messages have these numbers with the host's layout.
 const INVENTED_NUMBERS: Range<i32> = 0x5100..0x5120;
 
 pub(crate) fn tests() -> Vec<Trial> {
@@ -32,7 +32,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     ]
 }
 
-/// Runs the plan as an older release has stored it.
+/// Runs the plan as a host stores it that cannot hide its layout.
 fn run_as_stored(cluster: &Cluster) -> Result<Outcome, String> {
     let expected = repro::Expected::new(None, Default::default(), &repro::Program::default());
     let text = cluster.schedule(Seed(1)).to_text(&expected).replace("hides_host = true", "");

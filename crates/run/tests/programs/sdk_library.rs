@@ -6,10 +6,10 @@ use std::sync::{Arc, LazyLock};
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
-use quorate_engine::campaign::{repro, shrink_schedule};
+use quorate_engine::campaign::shrink_schedule;
+use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
+use quorate_run::Cluster;
 use quorate_run::archive::{Allowed, try_pack, try_unpack};
-use quorate_run::{Cluster, Plan};
 use quorate_testing::{need, require};
 
 use crate::processes_and_processor::compile;
@@ -25,7 +25,6 @@ pub(crate) fn tests() -> Vec<Trial> {
         runs_that_share_their_start_draw_different_numbers,
         a_failure_behind_a_draw_is_found_and_replays,
         each_message_of_the_library_is_heard_once,
-        a_plan_of_an_older_release_has_no_library,
         an_archive_replays_with_the_libraries_that_it_brings,
     ];
     let builds = [
@@ -68,16 +67,6 @@ fn each_message_of_the_library_is_heard_once() {
     let outcome = run(&node(&PROGRAM), 1).unwrap();
     assert_eq!(outcome.failure, None);
     assert_eq!(Vec::from_iter(outcome.marks.into_values()), [1; 4]);
-}
-
-fn a_plan_of_an_older_release_has_no_library() {
-    let command = format!("sh -c \"echo ${{ANTITHESIS_STOP_FAULTS-unset}}; exec {}\"", *PROGRAM);
-    let expected = repro::Expected::new(None, Default::default(), &repro::Program::default());
-    let text = node(&command).schedule(Seed(1)).to_text(&expected);
-    let (plan, _) =
-        repro::decode::<Plan>("repro.toml", &text.replace("sdk_files = true", "")).unwrap();
-    let outcome = Arc::new(plan).run(RunFor::Trace).unwrap();
-    assert_eq!(output(&outcome), ["unset", "up, without the library"]);
 }
 
 /// A changed name within the archive's library stands for another build of quorate.

@@ -38,7 +38,7 @@ fn a_mistake_is_reported_at_its_line() {
         (&maelstrom, "settle_ns"),
         (&maelstrom, "concurrency"),
         (&action, "spin_limit_ns"),
-        (&action, "has_terminals"),
+        (&action, "start_date"),
         (&action, "fails_read"),
         (&test, "has_launcher"),
     ] {

@@ -26,7 +26,7 @@ use quorate_engine::campaign::subject::Store as _;
 use quorate_engine::campaign::{Expected, Outcome};
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
+use quorate_history::user_text::{printable, shell_path};
 use quorate_run_core::archive::{Unpacked, is_archive, is_extracted};
 use quorate_run_core::{Plan, Recording, StraceOptions};
 use quorate_run_crash::is_crash;
@@ -287,7 +287,7 @@ fn compare(
         output.data(replay.to_text(&wording, output.paint()));
     }
     if let Some(divergence) = &mut divergence {
-        warn_of_other_build(plan, outcome, output);
+        warn_of_other_build(plan, expected, outcome, output);
         if !args.observes_processes() {
             let interrupt = interrupt.cloned().map_or_else(Interrupt::listen, Ok)?;
             divergence.search(&args.search, &interrupt, output);
@@ -320,11 +320,12 @@ fn compare(
 }
 
 /// For a replay that has taken another course.
-fn warn_of_other_build(plan: &Plan, outcome: &Outcome, output: &Output) {
-    if plan.is_of_older_kernel() {
-        output.message(
-            "an older quorate has recorded this run, and its simulated kernel has been corrected since",
-        );
+fn warn_of_other_build(plan: &Plan, expected: &Expected, outcome: &Outcome, output: &Output) {
+    if !expected.version.is_empty() && expected.version != env!("CARGO_PKG_VERSION") {
+        output.message(format_args!(
+            "quorate {} has recorded this run, and each release can run a schedule differently",
+            printable(&expected.version),
+        ));
     }
     if plan.has_stalls() && outcome.failure.is_none() {
         output.message(

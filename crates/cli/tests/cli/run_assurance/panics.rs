@@ -56,11 +56,6 @@ fn a_panic_fails_the_run_unless_it_is_known_or_follows_a_disk_error() {
     }
     let replayed = folder.run("replay out/cluster-1").expect_code(1);
     assert!(replayed.stdout.contains("outcome  the same"), "{replayed}");
-    // A run that 0.6.0 has stored ends as it did.
-    let stored = folder.read("out/cluster-1/repro.toml").replace("judges_errors = true\n", "");
-    folder.write("out/cluster-1/repro.toml", &stored);
-    let replayed = folder.run("replay out/cluster-1");
-    assert!(replayed.stdout.contains("no violation"), "{replayed}");
     let known = format!("{RUN} --known-failure *has*no*checksum");
     folder.run(&known).expect_code(0);
 

@@ -16,7 +16,6 @@ use quorate_history::{Error, secrets};
 use quorate_image::Image;
 use quorate_linux::host_check::require_executable_folder;
 use quorate_linux::host_files::{CopiedHost, HostFiles};
-use quorate_linux::quirks::Quirk;
 use serde::Deserialize;
 
 use super::machine::{Difference, Machine};
@@ -75,7 +74,7 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
     learn_secrets(&manifest, &host);
     let host = HostFiles::Copied(Arc::new(host));
     let mut differences = Machine::this().differences_from(&manifest.machine);
-    if !plan.has(Quirk::VisibleHost) {
+    if plan.machines.hides_host {
         differences.retain(Difference::is_always_visible);
     }
     Ok(Unpacked {

@@ -10,7 +10,6 @@ use quorate_linux::conditions::Conditions;
 use quorate_linux::host_check::new_plans_hide_host;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 use quorate_linux::processor_features::ProcessorFeatures;
-use quorate_linux::quirks::Quirk;
 
 use super::Cluster;
 use super::clients::{ClientKind, ClientsSpec, HistorySpec};
@@ -19,9 +18,8 @@ use super::disruptions::StepSpec;
 use super::groups::spare;
 use crate::plan::test_control::TestControl;
 use crate::plan::{
-    ActionStep, ClientsPlan, Criteria, FaultTrigger, FrontEnd, KERNEL_REVISION, Kill, Machines,
-    Operation, Origin, Plan, ScheduledAction, Settling, Strategy, Threads, WorkloadPlan,
-    trigger_name,
+    ActionStep, ClientsPlan, Criteria, FaultTrigger, FrontEnd, Kill, Machines, Operation, Origin,
+    Plan, ScheduledAction, Settling, Strategy, Threads, WorkloadPlan, trigger_name,
 };
 
 /// Many systems look after their members at fixed intervals, mostly of up to ten seconds.
@@ -85,13 +83,7 @@ impl Cluster {
             (name.clone(), draw.stream(&format!("vary/{name}"), 0).pick(values).clone())
         };
         Plan {
-            origin: Origin {
-                scenario: self.name.clone(),
-                seed,
-                name: None,
-                kernel: KERNEL_REVISION,
-                is_replay: false,
-            },
+            origin: Origin { scenario: self.name.clone(), seed, name: None, is_replay: false },
             front_end,
             project: self.project.clone(),
             conditions: Conditions::default(),
@@ -106,7 +98,6 @@ impl Cluster {
             criteria: Criteria {
                 check: description.check.clone(),
                 fails_on: description.fails_on.clone(),
-                judges_errors: false,
                 required_triggers,
                 allowed_request_faults: Vec::new(),
                 known_failures: description.known_failures.iter().cloned().collect(),
@@ -140,12 +131,9 @@ impl Cluster {
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,
                 recovery_timeout: description.recovery_timeout,
-                command_timeout: Some(description.command_timeout()),
-                ..Machines::with_quirks(if new_plans_hide_host() {
-                    &[]
-                } else {
-                    &[Quirk::VisibleHost]
-                })
+                command_timeout: description.command_timeout(),
+                hides_host: new_plans_hide_host(),
+                ..Machines::default()
             },
             threads: Threads {
                 computing: Vec::new(),

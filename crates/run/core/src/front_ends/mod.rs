@@ -15,6 +15,7 @@ pub(crate) mod compose_file;
 mod containers;
 mod maelstrom;
 mod registry;
+mod retired_fields;
 mod stored_plan;
 
 pub use self::registry::Registration;

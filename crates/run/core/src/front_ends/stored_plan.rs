@@ -17,6 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::maelstrom::MaelstromPlan;
 use super::registry::Table;
+use super::retired_fields::read_without;
 use crate::plan::requests::AllowedRequestFaults;
 use crate::plan::start_fault::StartFault;
 use crate::plan::test_control::TestControl;
@@ -25,6 +26,21 @@ use crate::plan::{
     Project, ScheduledAction, Settling, Threads, WorkloadPlan,
 };
 
+/// Releases up to 0.7.0 wrote these to tell their behaviour from that of earlier ones.
+const RETIRED_FIELDS: [&str; 2] = ["kernel", "judges_errors"];
+const RETIRED_FIELDS_OF_MACHINES: [&str; 10] = [
+    "sdk_files",
+    "samples_coverage",
+    "polling_takes_time",
+    "like_containers",
+    "ends_restart_loops",
+    "renews_containers",
+    "dates_health_checks_by_start",
+    "has_terminals",
+    "has_extended_attributes",
+    "write_back_takes_time",
+];
+
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Plan", expecting = "struct Plan", deny_unknown_fields)]
 struct StoredPlan {
@@ -32,8 +48,6 @@ struct StoredPlan {
     seed: Seed,
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<RunName>,
-    #[serde(default)]
-    kernel: u32,
     #[serde(serialize_with = "as_text")]
     directory: PathBuf,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,8 +65,6 @@ struct StoredPlan {
     check: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     fails_on: Option<String>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    judges_errors: bool,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     known_failures: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -67,6 +79,7 @@ struct StoredPlan {
     settles_only_if_valid: bool,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     variables: BTreeMap<String, String>,
+    #[serde(deserialize_with = "read_machines")]
     machines: Machines,
     #[serde(default, skip_serializing_if = "Conditions::is_default")]
     conditions: Conditions,
@@ -108,7 +121,6 @@ impl StoredPlan {
             scenario: plan.origin.scenario,
             seed: plan.origin.seed,
             name: plan.origin.name,
-            kernel: plan.origin.kernel,
             directory: plan.project.directory,
             cluster_file: plan.project.cluster_file,
             origin: plan.project.origin,
@@ -118,7 +130,6 @@ impl StoredPlan {
             setup: plan.workload.setup,
             check: plan.criteria.check,
             fails_on: plan.criteria.fails_on,
-            judges_errors: plan.criteria.judges_errors,
             required_triggers: plan.criteria.required_triggers,
             allowed_request_faults: plan.criteria.allowed_request_faults,
             known_failures: plan.criteria.known_failures,
@@ -154,6 +165,10 @@ impl StoredPlan {
     }
 }
 
+fn read_machines<'de, D: Deserializer<'de>>(input: D) -> Result<Machines, D::Error> {
+    read_without(&RETIRED_FIELDS_OF_MACHINES, input)
+}
+
 fn read_crash<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Table>, D::Error> {
     Table::read("crash", input).map(Some)
 }
@@ -170,7 +185,7 @@ impl Serialize for Plan {
 
 impl<'de> Deserialize<'de> for Plan {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
-        let mut stored = StoredPlan::deserialize(deserializer)?;
+        let mut stored = read_without::<StoredPlan, D>(&RETIRED_FIELDS, deserializer)?;
         let front_end = match &stored.take_front_ends()[..] {
             [] => super::of_nodes(&stored.nodes),
             [(_, only)] => only.clone(),
@@ -186,7 +201,6 @@ impl<'de> Deserialize<'de> for Plan {
                 scenario: stored.scenario,
                 seed: stored.seed,
                 name: stored.name,
-                kernel: stored.kernel,
                 is_replay: false,
             },
             project: Project {
@@ -216,7 +230,6 @@ impl<'de> Deserialize<'de> for Plan {
             criteria: Criteria {
                 check: stored.check,
                 fails_on: stored.fails_on,
-                judges_errors: stored.judges_errors,
                 required_triggers: stored.required_triggers,
                 allowed_request_faults: stored.allowed_request_faults,
                 known_failures: stored.known_failures,

@@ -51,6 +51,11 @@ pub trait FrontEnd: DynClone + DynEq + Debug + Send + Sync + UnwindSafe + RefUnw
         true
     }
 
+    /// Whether panics and error answers fail a run, or only the results of its commands do.
+    fn judges_errors(&self) -> bool {
+        true
+    }
+
     /// With these, the commands run as their caller.
     fn inherited(&self) -> Option<&InheritedVariables> {
         None

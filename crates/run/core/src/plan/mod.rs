@@ -35,7 +35,6 @@ use quorate_image::Image;
 use quorate_linux::conditions::Conditions;
 use quorate_linux::container::PublishedPort;
 use quorate_linux::machine_settings::{ComputingThreads, Preemption, Scheduling, Stall};
-use quorate_linux::quirks::Quirk;
 use serde::{Deserialize, Serialize};
 use time::UtcDateTime;
 
@@ -60,9 +59,6 @@ pub(crate) use self::upgrades::{Replacement, Version};
 use crate::workloads::maelstrom::{ClientWorkload, Workload};
 use crate::workloads::requests::Requests;
 pub use quorate_engine::upgrade::Strategy;
-
-/// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
-pub(crate) const KERNEL_REVISION: u32 = 3;
 
 /// The programs of a run, and what happens to them. Its times count from the moment when nodes
 /// and clients are ready.
@@ -117,8 +113,6 @@ pub struct Origin {
     pub seed: Seed,
     /// The name of its run, if that seed alone does not draw it.
     pub(crate) name: Option<RunName>,
-    /// The [`KERNEL_REVISION`] of the quorate that has drawn it, or 0.
-    pub(crate) kernel: u32,
     /// Whether the plan was read from a repro file.
     pub(crate) is_replay: bool,
 }
@@ -162,9 +156,6 @@ pub struct Criteria {
     pub check: Option<String>,
     /// A regular expression for the lines of output that fail the run.
     pub(crate) fails_on: Option<String>,
-    /// Whether panics and error answers are looked at. `test` and `crash` go by their commands' results,
-    /// and the runs that 0.6.0 has stored have to end as they did.
-    pub(crate) judges_errors: bool,
     /// The names of the triggers that the file asks for. Each is a coverage point, so a campaign
     /// tells if one has never fired.
     pub(crate) required_triggers: BTreeSet<String>,
@@ -411,16 +402,6 @@ impl Plan {
 
     pub(crate) fn image_of(&self, machine: NodeId) -> Option<&ImageRef> {
         self.nodes.get(machine.0 as usize).map_or(&self.clients.image, |node| &node.image).as_ref()
-    }
-
-    /// Whether a release has drawn it whose simulated kernel has been corrected since. Its run
-    /// will differ from the recorded one.
-    pub fn is_of_older_kernel(&self) -> bool {
-        self.origin.kernel < KERNEL_REVISION
-    }
-
-    pub(crate) fn has(&self, quirk: Quirk) -> bool {
-        self.machines.has(quirk)
     }
 
     /// Whether threads stall at instructions, which another build of a program has elsewhere.

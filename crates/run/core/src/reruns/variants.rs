@@ -118,7 +118,6 @@ impl Plan {
     fn as_variant(&self, number: u32) -> Plan {
         let mut plan = self.clone();
         plan.origin.name = Some(RunName::Variant(number));
-        plan.origin.kernel = crate::plan::KERNEL_REVISION;
         plan
     }
 

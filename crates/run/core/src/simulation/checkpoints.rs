@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use quorate_engine::campaign::BranchPoint;
 use quorate_engine::{Seed, WorldTime};
 use quorate_linux::host_check::has_checkpoints;
-use quorate_linux::quirks::Quirk;
 use quorate_linux::supervisor::SavedSupervisor;
 
 use super::checkpoint_memory::{MemoryBudget, max_processes};
@@ -192,7 +191,7 @@ impl Checkpoints {
 
     /// Saves a run that has had its plan's entries before `until`.
     pub(super) fn save(&mut self, run: &mut Simulation<'_>, plan: &Arc<Plan>, until: WorldTime) {
-        if !has_checkpoints(!plan.has(Quirk::VisibleHost)) {
+        if !has_checkpoints(plan.machines.hides_host) {
             return;
         }
         let saves = self.last.0.elapsed();

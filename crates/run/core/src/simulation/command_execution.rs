@@ -10,7 +10,6 @@ use quorate_history::user_text::shell_word;
 use quorate_linux::container::{ContainerProcess, ProcessRole};
 use quorate_linux::host_check::{remedy_for_limit, remedy_for_shell};
 use quorate_linux::kernel::{ExitStatus, JobId};
-use quorate_linux::quirks::Quirk;
 use quorate_linux::supervisor::Program;
 use quorate_linux::{SHELL, STOP_FAULTS_PROGRAM};
 
@@ -250,10 +249,11 @@ impl Context<'_> {
 
     fn sdk_variables(&self) -> Vec<(String, String)> {
         let file = format!("{FOLDER}/{FILE_NAME}");
-        let mut variables = vec![(FOLDER_VARIABLE, FOLDER), (FILE_VARIABLE, &file)];
-        if !self.plan.has(Quirk::NoSdkFiles) {
-            variables.push((quiet_periods::VARIABLE, STOP_FAULTS_PROGRAM));
-        }
+        let variables = [
+            (FOLDER_VARIABLE, FOLDER),
+            (FILE_VARIABLE, &file),
+            (quiet_periods::VARIABLE, STOP_FAULTS_PROGRAM),
+        ];
         variables.into_iter().map(owned).collect()
     }
 

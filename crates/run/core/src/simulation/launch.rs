@@ -15,7 +15,6 @@ use quorate_history::Error;
 use quorate_linux::debugger::{self, Link};
 use quorate_linux::host_check;
 use quorate_linux::machine_settings::ComputingThreads;
-use quorate_linux::quirks::Quirk;
 use quorate_linux::supervisor::{EndlessTurn, EndlessTurns};
 
 use super::agenda::Phase;
@@ -132,7 +131,7 @@ pub(super) fn resume_or_begin<'a>(
     is_traced: bool,
     turns: &SharedTurns,
 ) -> Result<Simulation<'a>, Error> {
-    host_check::require(!plan.has(Quirk::VisibleHost))?;
+    host_check::require(plan.machines.hides_host)?;
     let mut run =
         restored.map_or_else(|| Simulation::new(plan, is_traced), Ok).map_err(cannot_begin)?;
     run.supervisor.share_endless_turns(turns);

@@ -88,7 +88,6 @@ use quorate_engine::{EventQueue, NodeConfig, NodeId, NoiseSeed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Config, Kernel, MachineConfig};
 use quorate_linux::processor_features::ProcessorFeatures;
-use quorate_linux::quirks::Quirk;
 use quorate_linux::supervisor::Supervisor;
 pub(crate) use quorate_linux::supervisor::{coverage_of, source_coverage};
 
@@ -120,8 +119,8 @@ use self::timeline::Planned;
 pub use self::timeline::Timeline;
 use self::versions::Versions;
 use crate::live_status::LiveRun;
+use crate::plan::Plan;
 use crate::plan::run_mode::Stage;
-use crate::plan::{Machines, Plan};
 
 /// Each time after this many steps a run may take a checkpoint.
 const PAUSE_STEPS: u64 = 200;
@@ -166,7 +165,7 @@ impl<'a> Simulation<'a> {
         kernel.world.trace.has_written_bytes = rules.quotes_writes;
         if rules.tracks_progress {
             kernel.world.requests.services = plan.services();
-            kernel.world.requests.events = plan.criteria.judges_errors.then(Vec::new);
+            kernel.world.requests.events = plan.front_end.judges_errors().then(Vec::new);
         }
         let state = State {
             rules,
@@ -189,7 +188,7 @@ impl<'a> Simulation<'a> {
         let supervisor = Supervisor::new(
             plan.machines.spin_limit,
             plan.machines.memory_bytes,
-            !plan.has(Quirk::VisibleHost),
+            plan.machines.hides_host,
         )?;
         Ok(Simulation {
             plan,
@@ -307,7 +306,7 @@ impl State {
 /// Programs would use the features that they saw when the plan was drawn, and die of `SIGILL`.
 fn check_processor(plan: &Plan) -> Result<(), Error> {
     let lacking = ProcessorFeatures::missing_on_host().without(plan.machines.missing_features);
-    if lacking.is_empty() || plan.has(Quirk::VisibleHost) {
+    if lacking.is_empty() || !plan.machines.hides_host {
         return Ok(());
     }
     let names = lacking.names().join(", ");
@@ -324,7 +323,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         let group = plan.nodes.get(node.index()).and_then(|it| it.group.clone());
         Ok(MachineConfig {
             name: plan.name_of(node),
-            group: group.filter(|_| !plan.has(Quirk::LastingNamespaces)),
+            group,
             address: plan.address_of(node),
             clock: clock.clone(),
             container: plan.container_of(node).map(|it| it.machine_in(&plan.project.directory)),
@@ -359,11 +358,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         scheduling: plan.threads.scheduling,
         computing_threads: plan.threads.computing.clone(),
         has_host_on_disk: plan.machines.has_host_on_disk,
-        quirks: Machines::QUIRKS
-            .iter()
-            .map(|(quirk, _)| *quirk)
-            .filter(|quirk| plan.has(*quirk))
-            .collect(),
+        hides_host: plan.machines.hides_host,
         conditions: plan.conditions.clone(),
         missing_features: plan.machines.missing_features,
         processors: plan.machines.processors,
@@ -371,7 +366,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         has_hooks: plan.machines.hooks,
         adapts_java: plan.machines.adapts_java,
         covered_machines: NodeId(if rules.reports_lines { plan.tested_machines() } else { 0 }),
-        sdk_files: (!plan.has(Quirk::NoSdkFiles)).then_some(quiet_periods::SDK_FILES),
+        stop_faults_script: quiet_periods::SCRIPT,
         view: plan.host_view()?,
         host: plan.project.host.clone(),
         is_traced,

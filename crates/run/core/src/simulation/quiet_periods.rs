@@ -4,7 +4,6 @@
 //! out and not postponed, since the plan's times also name its checkpoints and branches.
 
 use quorate_engine::{EventQueue, Nanos, WorldTime};
-use quorate_linux::kernel::SdkFiles;
 
 use super::agenda::{Phase, ScheduledEvent};
 use super::context::{Context, RunResult};
@@ -17,16 +16,14 @@ pub(super) const MESSAGE: &str = "quorate_stop_faults";
 
 /// No thread runs between a write of the script and the handling of its line. So the faults are
 /// over when the script ends.
-pub(super) const SDK_FILES: SdkFiles = SdkFiles {
-    stop_faults_script: r#"#!/bin/sh
+pub(super) const SCRIPT: &str = r#"#!/bin/sh
 case $#:${1-} in
 1: | 1:. | 1:*[!0-9.]* | 1:*.*.*) ;;
 1:*) echo "{\"quorate_stop_faults\": \"$1\"}" >>/run/sdk.jsonl; exit ;;
 esac
 echo "usage: \$ANTITHESIS_STOP_FAULTS SECONDS" >&2
 exit 2
-"#,
-};
+"#;
 
 /// Periods that overlap end with the last of them.
 pub(super) fn begin(cx: &mut Context<'_>, parts: &mut Parts, lasts: Nanos) -> RunResult {

@@ -11,7 +11,6 @@ use crate::container::{Attachment, Container, Volume};
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 use crate::processor_features::ProcessorFeatures;
-use crate::quirks::Quirk;
 use crate::sysctls::Sysctl;
 
 #[derive(Clone, Debug)]
@@ -36,7 +35,9 @@ pub struct Config {
     pub conditions: Conditions,
     pub scheduling: Scheduling,
     pub computing_threads: Vec<ComputingThreads>,
-    pub quirks: Vec<Quirk>,
+    /// Without it the host decides addresses, the frames of signals, and the answers of calls about
+    /// memory. Some hosts lack the means to hide that.
+    pub hides_host: bool,
     /// What the simulated processor lacks, if the host is hidden.
     pub missing_features: ProcessorFeatures,
     pub user: User,
@@ -44,7 +45,8 @@ pub struct Config {
     pub processors: u32,
     /// What a perfect clock shows at the start, in seconds since 1970.
     pub start_date: u64,
-    pub sdk_files: Option<SdkFiles>,
+    /// The program by which Antithesis' workloads ask for a quiet period.
+    pub stop_faults_script: &'static str,
     /// Whether JVMs and CPython load the library of hooks.
     pub has_hooks: bool,
     /// Whether JVMs get the agent that orders hash collections and JUnit's tests.
@@ -98,29 +100,7 @@ impl MachineConfig {
     }
 }
 
-/// Each machine has the library of Antithesis' SDKs, and a program that asks for a quiet period.
-#[derive(Clone, Debug)]
-pub struct SdkFiles {
-    pub stop_faults_script: &'static str,
-}
-
 impl Config {
-    pub(crate) fn has(&self, quirk: Quirk) -> bool {
-        self.quirks.contains(&quirk)
-    }
-
-    pub(crate) fn has_terminals(&self) -> bool {
-        !self.has(Quirk::NoTerminals)
-    }
-
-    pub(crate) fn like_containers(&self) -> bool {
-        !self.has(Quirk::BareMachines)
-    }
-
-    pub(crate) fn hides_host(&self) -> bool {
-        !self.has(Quirk::VisibleHost)
-    }
-
     pub(crate) fn containers(&self) -> impl Iterator<Item = NodeId> {
         let machines = (0..).map(NodeId).zip(&self.machines);
         machines.filter(|(_, it)| it.container.is_some() || it.image.is_some()).map(|(id, _)| id)
@@ -164,12 +144,12 @@ impl Config {
                 has_priorities: false,
             },
             computing_threads: Vec::new(),
-            quirks: vec![],
+            hides_host: true,
             missing_features: ProcessorFeatures::missing_on_host(),
             user: User::default(),
             processors: 2,
             start_date: 1_700_000_000,
-            sdk_files: None,
+            stop_faults_script: "",
             has_hooks: false,
             adapts_java: false,
             covered_machines: NodeId(0),

@@ -13,7 +13,6 @@ use super::processes::MainProcess;
 use super::signals::{Recipient, SignalInfo};
 use super::{Kernel, capabilities};
 use crate::container::{Container, Identity, ProcessRole};
-use crate::quirks::Quirk;
 
 impl Kernel {
     /// Gives the process of a job that has just been started its user and its place in the container.
@@ -44,10 +43,8 @@ impl Kernel {
         let first_credentials = self.processes[id].credentials.clone();
         let is_init = role == ProcessRole::Init;
         let main = MainProcess { id, is_init, files_of_init, first_credentials };
-        if !self.world.config.has(Quirk::LastingNamespaces) {
-            self.processes.renew_namespace(node, &main);
-            self.with_network(|net, world| net.renew_namespace(world, node));
-        }
+        self.processes.renew_namespace(node, &main);
+        self.with_network(|net, world| net.renew_namespace(world, node));
         self.processes.set_main(node, main);
     }
 

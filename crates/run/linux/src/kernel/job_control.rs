@@ -117,7 +117,7 @@ impl Kernel {
     /// Those of [`Kernel::stopped_groups`] that the end of a process has orphaned would never go on.
     pub(super) fn hang_up_orphaned(&mut self, groups: BTreeSet<u32>) {
         for group in groups {
-            if self.world.config.has_terminals() && self.is_orphaned(group) {
+            if self.is_orphaned(group) {
                 self.signal_group(group, &HANG_UP);
             }
         }

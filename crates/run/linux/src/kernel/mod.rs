@@ -61,7 +61,7 @@ use quorate_world::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 use self::activity::Activity;
 pub use self::capabilities::is_capability;
-pub use self::config::{Config, MachineConfig, SdkFiles};
+pub use self::config::{Config, MachineConfig};
 use self::descriptors::Descriptors;
 use self::file_operations::Caller;
 pub use self::fs::DiskVersions;
@@ -87,7 +87,6 @@ use crate::changed_files::ChangedFiles;
 use crate::loss_states::{LossState, LossStates, PossibleLoss};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
 use crate::observations::Observation;
-use crate::quirks::Quirk;
 
 /// One branch in this many measures the lines of the JVMs and interpreters that start in it. That
 /// makes a start up to twice as slow, and most restarts reach the lines of the first start again.
@@ -142,7 +141,7 @@ impl Kernel {
         let mut kernel = Kernel {
             scheduler: Scheduler::new(config.seed),
             processes: Processes::default(),
-            signals: Signals::new(config.has_terminals()),
+            signals: Signals::default(),
             futexes: Futexes::default(),
             timers: Timers::default(),
             descriptors: Descriptors::default(),
@@ -337,8 +336,7 @@ impl Kernel {
         self.world.keep_file_time();
         change(Arc::make_mut(&mut self.world.config));
         self.scheduler.chance = Stream::new(seed, "scheduler", 0, 0);
-        self.skips_coverage = !self.world.config.has(Quirk::UnsampledCoverage)
-            && Stream::new(seed, "coverage", 0, 0).below(COVERED_BRANCH_ONE_IN) != 0;
+        self.skips_coverage = Stream::new(seed, "coverage", 0, 0).below(COVERED_BRANCH_ONE_IN) != 0;
         for node in 0..self.world.machines.len() {
             self.world.machines[node].random.branch(
                 self.world.config.conditions.random,

@@ -1,7 +1,7 @@
 //! Jobs, processes and threads, with ids of the simulation.
 //!
 //! No id is ever used twice, on any machine. Programs see these ids, except in a container, each
-//! start of which has a [`PidNamespace`]. In older plans only its init has another number there.
+//! start of which has a [`PidNamespace`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Index, IndexMut};

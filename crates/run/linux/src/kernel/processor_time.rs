@@ -1,8 +1,7 @@
 //! Counts the processor time of threads, and sends the signals of its timers and of its limit.
 //!
 //! A thread uses [`STEP_TIME`](super::scheduler::STEP_TIME) from one stop to the next. The pauses
-//! of a thread that computes, spins or polls count too. In older plans they do so only while a timer
-//! or a limit waits for its time.
+//! of a thread that computes, spins or polls count too.
 //!
 //! Timers of processor time and `RLIMIT_CPU` expire at whole milliseconds.
 //!
@@ -17,7 +16,6 @@ use super::clocks::SECOND;
 use super::ids::{ProcessId, ThreadId};
 use super::signals::{Recipient, SignalInfo};
 use super::{Kernel, limits};
-use crate::quirks::Quirk;
 
 /// The thread or the process whose time a clock counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +47,7 @@ impl Kernel {
         let pause = self.scheduler.take_busy_pause(thread, self.world.now);
         let is_limited = self.processes[process].limits[limits::CPU].soft != libc::RLIM_INFINITY;
         let is_awaited = is_limited || self.timers.waits_for(consumers);
-        if is_awaited || !self.world.config.has(Quirk::FreePolling) && pause > Nanos::ZERO {
+        if is_awaited || pause > Nanos::ZERO {
             self.charge(thread, pause);
         }
         if !is_awaited {

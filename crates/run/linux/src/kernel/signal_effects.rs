@@ -11,7 +11,6 @@ use super::signals::{
     UNBLOCKABLE, bit,
 };
 use super::{Kernel, limits};
-use crate::quirks::Quirk;
 
 impl Kernel {
     /// Sends a signal, if its recipient still exists.
@@ -48,7 +47,6 @@ impl Kernel {
     /// Of a signal to stop and one to go on, only the later stays pending.
     fn drop_opposite_signals(&mut self, id: ProcessId, signal: i32) {
         let opposite = match signal {
-            _ if self.world.config.has(Quirk::NoTerminals) => return,
             libc::SIGCONT => TERMINAL_STOPS,
             libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => bit(libc::SIGCONT),
             _ => return,
@@ -67,10 +65,9 @@ impl Kernel {
             && self.processes[ThreadId(thread)].mask & bit(info.signal) == 0
     }
 
-    /// The user that the signals of a process name. Those of older plans name none.
+    /// The user that the signals of a process name.
     pub(crate) fn sending_user(&self, id: ProcessId) -> Option<u32> {
-        let sender = self.processes.get(id).filter(|_| self.world.config.like_containers())?;
-        Some(sender.credentials.user.real)
+        self.processes.get(id).map(|sender| sender.credentials.user.real)
     }
 
     /// Stops a process by a signal, or lets it go on.

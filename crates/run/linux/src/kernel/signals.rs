@@ -95,14 +95,9 @@ pub(crate) struct Signals {
     pending: BTreeMap<Recipient, Vec<SignalInfo>>,
     /// The inits of containers, which get only the signals that they have asked for.
     protected: BTreeSet<ProcessId>,
-    has_job_control: bool,
 }
 
 impl Signals {
-    pub(super) fn new(has_job_control: bool) -> Signals {
-        Signals { has_job_control, ..Signals::default() }
-    }
-
     pub(crate) fn action(&self, process: ProcessId, signal: i32) -> SignalAction {
         self.actions.get(&process).and_then(|all| all.get(&signal)).copied().unwrap_or_default()
     }
@@ -131,9 +126,7 @@ impl Signals {
         match self.action(process, signal).handler {
             libc::SIG_IGN => Disposition::Ignore,
             libc::SIG_DFL if self.protected.contains(&process) => Disposition::Ignore,
-            libc::SIG_DFL if self.has_job_control && TERMINAL_STOPS & bit(signal) != 0 => {
-                Disposition::Stop
-            }
+            libc::SIG_DFL if TERMINAL_STOPS & bit(signal) != 0 => Disposition::Stop,
             libc::SIG_DFL if HARMLESS & bit(signal) != 0 => Disposition::Ignore,
             libc::SIG_DFL => Disposition::Terminate,
             _ => Disposition::Handle,

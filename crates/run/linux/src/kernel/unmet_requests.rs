@@ -19,12 +19,9 @@ impl Kernel {
         if let Some(at) = requests.iter().position(|it| *it == request) {
             requests[at..].rotate_left(1);
         } else if requests.iter().filter(|it| it.kind == kind).count() < MAX_REQUESTS_OF_KIND {
-            // The traces of older plans stay as they were.
-            if world.config.like_containers() {
-                world.trace.step(world.now, request.node, Kind::Run, |step| {
-                    step.note(format!("`{}` {}", request.program, request.action()), Vec::new());
-                });
-            }
+            world.trace.step(world.now, request.node, Kind::Run, |step| {
+                step.note(format!("`{}` {}", request.program, request.action()), Vec::new());
+            });
             requests.push(request);
         }
     }

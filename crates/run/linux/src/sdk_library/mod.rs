@@ -29,7 +29,7 @@ pub(crate) static IMAGE: LazyLock<Vec<u8>> = LazyLock::new(|| {
     shared_object::library("libvoidstar.so", &[&CODE[..], &SEND_IN_CARRIER].concat(), &functions)
 });
 
-/// The same for the runs that older releases have stored.
+/// The same for runs with the host's layout.
 pub(crate) static IMAGE_WITHOUT_CARRIER: LazyLock<Vec<u8>> =
     LazyLock::new(|| shared_object::library("libvoidstar.so", &CODE, &FUNCTIONS));
 

@@ -60,9 +60,9 @@ impl<'a> Call<'a> {
         &mut self.kernel.processes[self.process]
     }
 
-    /// Whether the plan lets no answer depend on the host. Those of older releases do not.
+    /// Whether the plan lets no answer depend on the host.
     pub(super) fn hides_host(&self) -> bool {
-        self.kernel.world.config.hides_host()
+        self.kernel.world.config.hides_host
     }
 
     pub(super) fn credentials(&self) -> &Credentials {
@@ -185,7 +185,7 @@ impl Call<'_> {
     }
 
     /// Leaves the call to Linux, unless the plan hides the host.
-    pub(super) fn pass_in_older_plan(&self) -> Answer<()> {
+    pub(super) fn pass_if_host_is_visible(&self) -> Answer<()> {
         if self.hides_host() { Ok(()) } else { Err(NoResult::Passed) }
     }
 

@@ -14,7 +14,6 @@ use super::{date_readings, processor};
 use crate::kernel::clocks::{ClockKind, Deadline};
 use crate::kernel::world::World;
 use crate::kernel::{Concurrency, Kernel};
-use crate::quirks::Quirk;
 use crate::tracee::{MAX_CLOCK_READS, SharedPages, Stop, Tracee};
 
 /// A reading stands for the work since the one before. Programs that scale their work by such a
@@ -55,20 +54,18 @@ pub(super) fn set_clocks(
     let chance = &mut kernel.scheduler.chance;
     let is_preempted = chance.chance(world.config.scheduling.preempt_ppm);
     let readings = if is_preempted { chance.below(4) } else { MAX_CLOCK_READS };
-    let step = if world.config.has(Quirk::FreePolling) { 1 } else { READING_NANOS };
     let [monotonic, real_time] =
         [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
     let stops_at_reading =
         stops_at_reading || world.awaited_concurrency == Some(Concurrency::Reading);
-    pages.set_clocks(monotonic, real_time, if stops_at_reading { 0 } else { readings }, step);
+    let readings = if stops_at_reading { 0 } else { readings };
+    pages.set_clocks(monotonic, real_time, readings, READING_NANOS);
     date_readings::begin_turn(world, pages);
 }
 
 /// Advances the world to the last reading of a turn, so that no clock goes back.
 pub(super) fn catch_up(world: &mut World, pages: &SharedPages, node: NodeId) {
-    if !world.config.has(Quirk::FreePolling) {
-        let last = Deadline::Local(ClockKind::Monotonic, pages.last_reading());
-        world.now = world.now.max(world.clocks(node).world_time(last));
-    }
+    let last = Deadline::Local(ClockKind::Monotonic, pages.last_reading());
+    world.now = world.now.max(world.clocks(node).world_time(last));
     date_readings::end_turn(world, pages);
 }

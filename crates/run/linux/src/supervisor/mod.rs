@@ -68,7 +68,6 @@ use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind, limits};
-use crate::quirks::Quirk;
 use crate::strace::Strace;
 pub use crate::tracee::{ProcessorClaim, Program, adopt_orphans};
 use crate::tracee::{
@@ -263,7 +262,7 @@ impl Supervisor {
         let Some(thread) = kernel.processes.thread(id) else { return };
         let process = thread.process;
         let node = thread.node;
-        if kernel.processes[process].is_stopped && kernel.world.config.has_terminals() {
+        if kernel.processes[process].is_stopped {
             return;
         }
         let stops_at_reading = self.slices.awaits_reading(kernel, id);
@@ -328,9 +327,7 @@ impl Supervisor {
             return scheduler.pause_spinning(world, id);
         }
         scheduler.note_stop(id, stop == Stop::Call);
-        if !world.config.has(Quirk::FreePolling) {
-            scheduler.pace_counter_reads(world, id, reading == Some(Reading::Counter));
-        }
+        scheduler.pace_counter_reads(world, id, reading == Some(Reading::Counter));
         match pause {
             Some(Pause::InLoop(time)) => scheduler.pause_computing(world, id, time),
             Some(Pause::OfSlowMachine(time)) => scheduler.pause_busily(world, id, time),
@@ -444,7 +441,7 @@ pub fn is_system_call(name: &str) -> bool {
 /// Runtimes size their heaps by the limits of memory, so they have to see those. That of open files
 /// differs between ordinary hosts, and matters only to a program that reaches it.
 fn lower_limits_to_host(kernel: &mut Kernel, process: ProcessId) {
-    let hides_host = kernel.world.config.hides_host();
+    let hides_host = kernel.world.config.hides_host;
     kernel.processes[process].limits.lower_to(|resource| match resource {
         limits::NOFILE if hides_host => u64::MAX,
         _ => host_limit(resource),

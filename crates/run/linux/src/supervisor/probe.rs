@@ -299,6 +299,6 @@ fn inspect(kernel: &Kernel, tracees: &mut Tracees, image: Image) -> Option<Proce
     Some(ProcessState {
         threads,
         mounts: kernel.mounts[kernel.processes[image.0].node].clone(),
-        hides_host: kernel.world.config.hides_host(),
+        hides_host: kernel.world.config.hides_host,
     })
 }

@@ -150,7 +150,7 @@ fn cpuid(leaf: u32, subleaf: u32, config: &Config) -> [u32; 4] {
         }
         // BMI1, AVX2 and BMI2.
         (7, 0) => features([0, 0x128, 0, 0]),
-        (XSAVE_LEAF, _) if config.hides_host() => xsave_area::cpuid(config, subleaf),
+        (XSAVE_LEAF, _) if config.hides_host => xsave_area::cpuid(config, subleaf),
         (XSAVE_LEAF, _) => host_cpuid(leaf, subleaf),
         (0x8000_0000, _) => [LAST_EXTENDED_LEAF, b, c, d],
         // LAHF, LZCNT, SYSCALL, NX, RDTSCP and long mode.
@@ -169,7 +169,7 @@ fn cpuid(leaf: u32, subleaf: u32, config: &Config) -> [u32; 4] {
 
 /// Those of a leaf's `wanted` bits that programs see.
 fn available_features(leaf: u32, wanted: [u32; 4], config: &Config) -> [u32; 4] {
-    let available = match config.hides_host() {
+    let available = match config.hides_host {
         true => config.missing_features.bits_in(leaf).map(|missing| !missing),
         false => host_cpuid(leaf, 0),
     };

@@ -62,7 +62,7 @@ fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
 
 /// Delivers the pending signals to a thread that is about to run. One may end or stop its process.
 pub(super) fn deliver(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) {
-    if kernel.world.config.hides_host() {
+    if kernel.world.config.hides_host {
         signal_frames::prepare_return(&mut tracees[id]);
     }
     if let Some(signal) = tracees[id].fault_signal.take() {
@@ -207,7 +207,7 @@ fn enter_handler(
     mask: SignalSet,
 ) {
     let config = &kernel.world.config;
-    if !config.hides_host() {
+    if !config.hides_host {
         return enter_on_host_frame(kernel, tracees, id, cause, mask);
     }
     let scratch = tracees[id].scratch;
@@ -246,7 +246,7 @@ fn enter_on_own_frame(
     enter_on_own_frame(kernel, tracees, id, state, libc::SIGSEGV, saved_mask)
 }
 
-/// In older plans the handler runs on the frame that Linux has built.
+/// Unless the host is hidden, the handler runs on the frame that Linux has built.
 fn enter_on_host_frame(
     kernel: &mut Kernel,
     tracees: &mut Tracees,
@@ -300,7 +300,7 @@ pub(super) fn set_real_handler(
     signal: i32,
     action: SignalAction,
 ) {
-    let flags = match kernel.world.config.hides_host() {
+    let flags = match kernel.world.config.hides_host {
         // Linux has to write a whole frame, and to keep off the program's signal stack.
         true => libc::SA_NODEFER | libc::SA_SIGINFO | SA_RESTORER,
         false => (action.flags as i32 | libc::SA_NODEFER) & !libc::SA_RESETHAND,

@@ -38,7 +38,6 @@ use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, ThreadId};
 use crate::machine_settings::ComputingThreads;
-use crate::quirks::Quirk;
 use crate::tracee::{CodeCache, Counter, Stop, Tracee, Tracer};
 
 /// The mean number of instructions in a slice. They take about as long as the stops around them.
@@ -209,8 +208,7 @@ impl TimeSlices {
             thread.first_step = None;
             thread.is_in_endless_turn &= stop != Stop::Call;
         }
-        thread.spins +=
-            u32::from(stop == Stop::Spinning && !kernel.world.config.has(Quirk::FreePolling));
+        thread.spins += u32::from(stop == Stop::Spinning);
         let Some(counter) = tracer.counter.take() else {
             return self.slow_machine.charge(kernel, 0, stop).map(Pause::OfSlowMachine);
         };

@@ -1,5 +1,5 @@
-//! Leaves a process as Linux has laid it out, and makes the host's vDSO jump to our code. Stored runs
-//! of 0.5.0 and before have this layout. It repeats only on one kernel, and without random addresses.
+//! Leaves a process as Linux has laid it out, and makes the host's vDSO jump to our code. A plan
+//! without `hides_host` has this layout. It repeats only on one kernel, and without random addresses.
 
 use nix::errno::Errno;
 use nix::libc;

@@ -9,7 +9,7 @@
 //!
 //! Nothing outranks a kill, so a profile that kills a program aborts the run. Hooks send their
 //! messages as calls of `getpid`, which every profile allows, and under a profile each command
-//! first sends a trial message. The libraries of older plans use numbers that Linux lacks, which
+//! first sends a trial message. The libraries for the host's layout use numbers that Linux lacks, which
 //! the trap catches.
 
 use std::io;

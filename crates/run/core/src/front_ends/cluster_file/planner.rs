@@ -26,7 +26,6 @@ impl Planner for AsDescribed {
         let mut plan = cluster.draw_plan(seed, of_nodes(&cluster.description.node_plans()));
         plan.conditions = cluster.description.draw_conditions(seed);
         plan.criteria.allowed_request_faults = cluster.description.allowed_request_faults();
-        plan.criteria.judges_errors = true;
         cluster.draw_settling(&mut plan);
         plan
     }

@@ -20,7 +20,6 @@ impl Planner for MaelstromSpec {
         if cluster.description.settle.is_none() {
             plan.settling.time = settling_time;
         }
-        plan.criteria.judges_errors = true;
         // The figures and bounds count on nodes that never stand still, and that poll on time.
         plan.threads.preemption = None;
         plan.threads.scheduling.has_priorities = false;

@@ -185,9 +185,7 @@ impl Clients for Drivers {
     fn begin_recovery(&mut self, cx: &mut Context<'_>) -> Report {
         self.last_change = self.last_change.map(|_| cx.now());
         let is_interrupted = !commands(cx.plan, &[CommandKind::Eventually]).is_empty();
-        let may_wait = is_interrupted
-            && cx.plan.machines.command_timeout.is_some()
-            && self.chance.below(WAIT_FOR_DRIVERS_ONE_IN) == 0;
+        let may_wait = is_interrupted && self.chance.below(WAIT_FOR_DRIVERS_ONE_IN) == 0;
         for job in working(cx) {
             cx.kernel.write_input(job, FINISH);
             if is_interrupted && (!may_wait || has_succeeded_before(cx, job)) {
@@ -270,9 +268,8 @@ impl Clients for Drivers {
 
     fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
         let machines = &cx.plan.machines;
-        let command_timeout = machines.command_timeout?;
         let is_working = cx.jobs.find(works).is_some();
-        let timeout = if is_working { command_timeout } else { machines.recovery_timeout };
+        let timeout = if is_working { machines.command_timeout } else { machines.recovery_timeout };
         Some(self.last_change?.saturating_add(timeout))
     }
 

@@ -155,6 +155,6 @@ impl dyn Clients {
     /// The plan's `command_timeout`, if one of their commands has used it up.
     pub(super) fn exceeded_timeout(&self, cx: &Context<'_>) -> Option<Nanos> {
         let is_exceeded = self.deadline(cx)? <= cx.now() && !drivers::working(cx).is_empty();
-        cx.plan.machines.command_timeout.filter(|_| is_exceeded)
+        is_exceeded.then_some(cx.plan.machines.command_timeout)
     }
 }

@@ -115,7 +115,7 @@ impl Clients for Suite {
             return Report::RoundDone;
         }
         let time = (self.usual_time * 2).saturating_add(TIME_TO_END);
-        let limit = cx.plan.machines.command_timeout.unwrap_or(cx.plan.machines.recovery_timeout);
+        let limit = cx.plan.machines.command_timeout;
         cx.after(time.min(Nanos::from_nanos(limit.as_nanos() / 2)), ClientEvent::Interrupted(0));
         Report::Nothing
     }
@@ -183,7 +183,8 @@ impl Clients for Suite {
 
     fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
         let machines = &cx.plan.machines;
-        let timeout = self.job.and(machines.command_timeout).unwrap_or(machines.recovery_timeout);
+        let timeout =
+            if self.job.is_some() { machines.command_timeout } else { machines.recovery_timeout };
         Some(self.last_change?.saturating_add(timeout))
     }
 

@@ -2,7 +2,6 @@
 
 use quorate_engine::NodeId;
 use quorate_linux::kernel::NameStatus;
-use quorate_linux::quirks::Quirk;
 
 use super::Nodes;
 use crate::simulation::context::Context;
@@ -10,9 +9,6 @@ use crate::simulation::context::Context;
 impl Nodes {
     /// Follows each event, since any may start or stop a node.
     pub(in crate::simulation) fn register_names(&self, cx: &mut Context<'_>) {
-        if cx.plan.has(Quirk::LastingNamespaces) {
-            return;
-        }
         for id in cx.plan.node_ids() {
             let status = self.name_status(cx, id);
             cx.kernel.world.set_name_status(id, status);

@@ -22,10 +22,7 @@ use crate::PAGE_BYTES;
 impl Storage {
     /// Begins to write some bytes of a file. Nothing is durable by that.
     pub(crate) fn start_write_back(&mut self, id: InodeId, bytes: &Range<u64>) {
-        match self.tree.has_instant_write_back {
-            true => self.write_and_wait(id, bytes),
-            false => self.submit(id, bytes, Self::put_in_flight),
-        }
+        self.submit(id, bytes, Self::put_in_flight);
     }
 
     /// Writes some bytes of a file, so that the next commit of the journal includes them.

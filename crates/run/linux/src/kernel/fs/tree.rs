@@ -16,7 +16,6 @@ use super::superblock::{Lower, Medium, Superblock};
 use crate::kernel::config::Config;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::ids::IdMap;
-use crate::quirks::Quirk;
 use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
 
 /// The ids and numbers of the layer's inodes lie above these, and above the host's own numbers. So
@@ -35,8 +34,6 @@ pub(crate) struct Tree {
     pub(crate) inotify: Inotify,
     /// See [`Config::has_host_on_disk`].
     pub(super) has_host_on_disk: bool,
-    /// See [`Quirk::InstantWriteBack`].
-    pub(super) has_instant_write_back: bool,
     imported_count: u64,
     last_id: u64,
     last_number: u64,
@@ -53,7 +50,6 @@ impl Tree {
             mount_points: Vec::new(),
             inotify: Inotify::default(),
             has_host_on_disk: config.has_host_on_disk,
-            has_instant_write_back: config.has(Quirk::InstantWriteBack),
             imported_count: 0,
             last_id: 0,
             last_number: 0,

@@ -29,9 +29,7 @@ const MAX_DATAGRAM_BYTES: usize = 512;
 const RECORD_COUNTS: std::ops::Range<usize> = 6..12;
 
 pub(super) fn is_name_server(world: &World, asker: NodeId, address: SocketAddr) -> bool {
-    address == ENDPOINT
-        && world.config.like_containers()
-        && !world.config.machines[asker.index()].is_isolated()
+    address == ENDPOINT && !world.config.machines[asker.index()].is_isolated()
 }
 
 impl Socket {

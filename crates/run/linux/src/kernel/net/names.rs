@@ -11,7 +11,6 @@ use super::interfaces::{ethernets, route};
 use crate::container::Attachment;
 use crate::kernel::config::{Config, MachineConfig};
 use crate::kernel::world::{NameStatus, World};
-use crate::quirks::Quirk;
 
 /// Where Docker has its name server.
 pub(super) const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
@@ -30,7 +29,7 @@ pub(crate) fn name_files(config: &Config, node: NodeId) -> [(&'static str, Strin
     [
         ("/etc/hostname", format!("{}\n", machine.hostname())),
         ("/etc/hosts", hosts_file(config, machine)),
-        ("/etc/resolv.conf", resolver_file(config, machine)),
+        ("/etc/resolv.conf", resolver_file(machine)),
     ]
 }
 
@@ -55,8 +54,8 @@ fn hosts_file(config: &Config, machine: &MachineConfig) -> String {
     lines.concat()
 }
 
-fn resolver_file(config: &Config, machine: &MachineConfig) -> String {
-    if config.has(Quirk::BareMachines) || machine.is_isolated() {
+fn resolver_file(machine: &MachineConfig) -> String {
+    if machine.is_isolated() {
         return "nameserver 127.0.0.1\n".to_owned();
     }
     // Resolvers would otherwise try each unknown name again in the domain of the machine's own.

@@ -12,7 +12,6 @@ use super::interfaces::{Interface, interfaces, route_with_source};
 use super::queue::{Envelope, Message};
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
-use crate::quirks::Quirk;
 
 /// The size of an `nlmsghdr`.
 const HEADER_BYTES: usize = 16;
@@ -73,7 +72,7 @@ fn answer(world: &World, node: NodeId, request: &[u8], port: u32) -> Vec<Vec<u8>
     let addresses =
         ipv4.chain(ipv6).filter(|(_, (ip, _))| [0, family(*ip).into()].contains(&wanted));
     let entries: Vec<Vec<u8>> = match kind {
-        RTM_GETLINK if is_dump => all().map(|it| link(world, &it)).collect(),
+        RTM_GETLINK if is_dump => all().map(|it| link(&it)).collect(),
         RTM_GETADDR if is_dump => addresses.map(|(it, own)| address(&it, own)).collect(),
         RTM_GETROUTE if is_dump => {
             let outward = addresses.filter(|(it, _)| !it.is_loopback());
@@ -102,16 +101,16 @@ fn answer(world: &World, node: NodeId, request: &[u8], port: u32) -> Vec<Vec<u8>
 /// Answers a request that is no dump, as of `ip addr show eth0` and `ip route get`.
 fn single_entry(world: &World, node: NodeId, kind: u16, body: &[u8]) -> Result<Vec<u8>, Errno> {
     match kind {
-        RTM_GETLINK if world.config.like_containers() => {
+        RTM_GETLINK => {
             let (header, attributes) = body.split_at_checked(LINK_BYTES).ok_or(Errno::EINVAL)?;
             let name = find_attribute(attributes, libc::IFLA_IFNAME);
             let name = name.and_then(|name| name.split(|byte| *byte == 0).next());
             let is_meant = |it: &Interface<'_>| {
                 header[4..8] == it.index.to_le_bytes() || name == Some(it.name().as_bytes())
             };
-            interfaces(world, node).find(is_meant).map(|it| link(world, &it)).ok_or(Errno::ENODEV)
+            interfaces(world, node).find(is_meant).map(|it| link(&it)).ok_or(Errno::ENODEV)
         }
-        RTM_GETROUTE if world.config.like_containers() => {
+        RTM_GETROUTE => {
             let to = body.get(ROUTE_BYTES..).and_then(|rest| find_attribute(rest, libc::RTA_DST));
             let to = to.ok_or(Errno::EINVAL)?;
             let ipv4 = <[u8; 4]>::try_from(to).map(IpAddr::from);
@@ -153,7 +152,7 @@ fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
 }
 
 /// An `ifinfomsg` and its attributes.
-fn link(world: &World, it: &Interface<'_>) -> Vec<u8> {
+fn link(it: &Interface<'_>) -> Vec<u8> {
     const IF_OPER_UP: u8 = 6;
     /// Those of `rtnl_link_stats`. Monitors take for granted that each link has them.
     const COUNTERS: usize = 24;
@@ -172,7 +171,7 @@ fn link(world: &World, it: &Interface<'_>) -> Vec<u8> {
         attribute(libc::IFLA_MTU, &it.mtu.to_le_bytes()),
         attribute(libc::IFLA_ADDRESS, &it.hardware),
         attribute(libc::IFLA_BROADCAST, &[broadcast; 6]),
-        if world.config.has(Quirk::BareMachines) { Vec::new() } else { statistics.concat() },
+        statistics.concat(),
     ]
     .concat()
 }

@@ -1,5 +1,5 @@
 //! The options of `arch_prctl` that tell of the processor, as Linux 6.1 answers them for the
-//! simulated one. The filter lets those for `fs` and `gs` pass, and in older plans all.
+//! simulated one. The filter lets those for `fs` and `gs` pass, and all unless the host is hidden.
 
 use nix::errno::Errno;
 

@@ -110,7 +110,7 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant
             Ok(0)
         }
         // Like `O_ASYNC` it has no effect. nginx needs no SIGIO, but starts no worker if this fails.
-        (libc::FIOASYNC, FileKind::Socket) if call.kernel.world.config.like_containers() => {
+        (libc::FIOASYNC, FileKind::Socket) => {
             call.load(number)?;
             Ok(0)
         }

@@ -26,7 +26,6 @@ use crate::host_files::{
 };
 use crate::kernel::credentials::ProgramIds;
 use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId, Lookup, Lower};
-use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
@@ -370,18 +369,13 @@ fn replace_first(call: &mut Call<'_>, list: u64, texts: &[Vec<u8>]) -> Answer {
     }
     let text_bytes = texts.iter().map(|text| text.len() + 1).sum::<usize>();
     let len_with = |rest: &[u64]| text_bytes + 8 * (texts.len() + rest.len() + 1);
-    let max_len = if call.kernel.world.config.has(Quirk::BareMachines) {
-        SCRATCH_BYTES - ARGUMENTS_OFFSET
-    } else {
-        MAX_LIST_BYTES
-    };
     let mut rest = Vec::new();
     for position in (0..).take_while(|_| list != 0) {
         match call.load(Ptr::<u64>::at(list).field::<u64>(8 * position))? {
             0 => break,
             address => rest.extend((position > 0).then_some(address)),
         }
-        require(len_with(&rest) <= max_len, Errno::E2BIG)?;
+        require(len_with(&rest) <= MAX_LIST_BYTES, Errno::E2BIG)?;
     }
     let start = if ARGUMENTS_OFFSET + len_with(&rest) <= SCRATCH_BYTES {
         call.tracees[call.thread].scratch + ARGUMENTS_OFFSET as u64

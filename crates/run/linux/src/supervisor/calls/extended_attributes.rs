@@ -6,7 +6,6 @@ use nix::libc::{XATTR_CREATE, XATTR_REPLACE};
 use super::paths::{At, resolve_usable};
 use super::target::Target;
 use crate::kernel::fs::Entry;
-use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, done, fail, require};
 use crate::supervisor::arguments::{Ptr, Text};
 use crate::supervisor::call::Call;
@@ -68,7 +67,6 @@ fn change(
 fn supporting_file(call: &mut Call<'_>, at: At) -> Answer<Entry> {
     let Target::Entry(entry) = resolve_usable(call, at)? else { return fail(Errno::EOPNOTSUPP) };
     entry.inode()?;
-    require(!call.kernel.world.config.has(Quirk::NoExtendedAttributes), Errno::EOPNOTSUPP)?;
     Ok(entry)
 }
 

@@ -173,7 +173,7 @@ pub(super) fn seek(call: &mut Call<'_>, fd: Fd, offset: i64, from: i32) -> Answe
 /// Where a file of the host has holes depends on its file system, and an archive keeps none. `grep`
 /// and `cp` ask for them, which is too common to take the file over.
 fn seek_without_holes(call: &mut Call<'_>, fd: Fd, offset: u64, from: i32) -> Answer {
-    call.pass_in_older_plan()?;
+    call.pass_if_host_is_visible()?;
     let len = call.host_link(fd).metadata().map_err(|_| Errno::EBADF)?.len();
     require(offset < len, Errno::ENXIO)?;
     let position = if from == libc::SEEK_DATA { offset } else { len };

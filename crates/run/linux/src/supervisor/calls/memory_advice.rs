@@ -40,7 +40,7 @@ pub(super) fn madvise(call: &mut Call<'_>, address: u64, len: u64, advice: i32) 
 }
 
 pub(super) fn mincore(call: &mut Call<'_>, address: u64, len: u64, to: Ptr<u8>) -> Answer {
-    call.pass_in_older_plan()?;
+    call.pass_if_host_is_visible()?;
     require(address.is_multiple_of(PAGE_BYTES), Errno::EINVAL)?;
     check_mapped(call, pages(address, len).ok_or(Errno::ENOMEM)?, |_| true)?;
     // A program may have reserved terabytes, so the answer is written in parts.

@@ -39,7 +39,6 @@ mod machine_files;
 mod memory_advice;
 mod memory_map;
 mod messages;
-mod minimal_files;
 mod mmap;
 mod mount_table;
 mod named_pipes;

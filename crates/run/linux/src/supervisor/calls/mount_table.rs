@@ -51,16 +51,11 @@ fn all(call: &Call<'_>) -> Vec<Row> {
         }
     };
     rows.splice(1..1, PSEUDO_FILE_SYSTEMS.map(|(kind, path)| Row::new(kind, path, kind, PSEUDO)));
-    if call.kernel.world.config.like_containers() {
-        rows.insert(4, Row::new("cgroup", "/sys/fs/cgroup", "cgroup2", PSEUDO));
-        rows.insert(5, Row::new("proc", "/proc/sys", "proc", PSEUDO));
-        let of_system =
-            rows.iter_mut().filter(|it| it.device == PSEUDO && it.path.contains("/sys"));
-        of_system.for_each(|row| row.access = "ro");
-    }
-    if call.kernel.world.config.has_terminals() {
-        rows.insert(4, Row::new("devpts", "/dev/pts", "devpts", PSEUDO));
-    }
+    rows.insert(4, Row::new("devpts", "/dev/pts", "devpts", PSEUDO));
+    rows.insert(5, Row::new("cgroup", "/sys/fs/cgroup", "cgroup2", PSEUDO));
+    rows.insert(6, Row::new("proc", "/proc/sys", "proc", PSEUDO));
+    let of_system = rows.iter_mut().filter(|it| it.device == PSEUDO && it.path.contains("/sys"));
+    of_system.for_each(|row| row.access = "ro");
     rows
 }
 

@@ -6,7 +6,6 @@ use nix::libc::{S_IFDIR, S_IFREG};
 use super::task_files::Task;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::net::{Interface, PROC_TABLES, interfaces, name_files};
-use crate::quirks::Quirk;
 use crate::supervisor::call::Call;
 
 const STATISTICS: [&str; 8] = [
@@ -30,7 +29,6 @@ pub(super) fn find(call: &Call<'_>, names: &[&str]) -> Option<InodeKind> {
 pub(super) fn list(call: &Call<'_>, names: &[&str]) -> Option<Vec<(String, u32)>> {
     let file = |name: &str| (name.to_owned(), S_IFREG);
     match *names {
-        _ if call.kernel.world.config.has(Quirk::BareMachines) => None,
         ["sys", "class", "net"] => {
             Some(interfaces(&call.kernel.world, call.node).map(|it| (it.name(), S_IFDIR)).collect())
         }
@@ -54,9 +52,6 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
             let mut files = name_files(&world.config, call.node).into_iter();
             files.find(|(path, _)| path.strip_prefix("/etc/") == Some(name)).map(|(_, text)| text)
         }
-        // The machines of older plans have only this one, without which Java does not use IPv6.
-        ["proc", "net", name @ "if_inet6"] => table(name),
-        _ if world.config.has(Quirk::BareMachines) => None,
         ["sys", "class", "net", name, wanted] => {
             let mut all = attributes(interface_named(call, name)?).into_iter();
             all.find(|(name, _)| *name == wanted).map(|(_, text)| text + "\n")

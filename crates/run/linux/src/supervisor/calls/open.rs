@@ -108,8 +108,7 @@ fn open_path(
 fn reopen(call: &mut Call<'_>, file: FileId, flags: OFlag) -> Answer {
     require(!flags.contains(OFlag::O_DIRECTORY), Errno::ENOTDIR)?;
     let access = flags & OFlag::O_ACCMODE;
-    if call.kernel.world.config.like_containers()
-        && matches!(call.kernel.descriptors[file].kind, FileKind::Socket)
+    if matches!(call.kernel.descriptors[file].kind, FileKind::Socket)
         && !flags.contains(OFlag::O_PATH)
         && let Some(end) =
             call.kernel.with_network(|net, world| net.reopen_pipe(world, file, access))

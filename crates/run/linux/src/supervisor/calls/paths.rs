@@ -127,7 +127,7 @@ fn walk(call: &mut Call<'_>, start: &Directory, path: &Path, mut lookup: Lookup)
     let config = &call.kernel.world.config;
     let tracee = &call.tracees[call.thread].tracee;
     let is_pseudo = |path: &Path| {
-        pseudo_files::hides_host(config, path) && !is_of_image(path)
+        pseudo_files::hides_host(path) && !is_of_image(path)
             || hook_library::hides_host(config, call.node, tracee, path)
     };
     let (plain, ending) =

@@ -5,7 +5,6 @@ use nix::libc;
 
 use crate::kernel::capabilities::{Capabilities, KEEP_CAPS, numbered};
 use crate::kernel::signals::MAX_SIGNAL;
-use crate::quirks::Quirk;
 use crate::supervisor::answer::{Answer, NoResult, done, fail, require, unsupported};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
@@ -31,7 +30,6 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, arguments: [u64; 4]) -> An
         | libc::PR_GET_THP_DISABLE
         | libc::PR_SET_VMA => Ok(0),
         libc::PR_SET_SECCOMP => unsupported("a seccomp filter of its own", Errno::EINVAL),
-        _ if call.kernel.world.config.has(Quirk::BareMachines) => in_older_plan(option),
         libc::PR_SET_CHILD_SUBREAPER => {
             call.caller().is_subreaper = argument != 0;
             Ok(0)
@@ -41,16 +39,6 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, arguments: [u64; 4]) -> An
             call.store(Ptr::at(argument), i32::from(is_subreaper))
         }
         _ => privileges(&mut call.caller().credentials.capabilities, option, arguments),
-    }
-}
-
-fn in_older_plan(option: i32) -> Answer {
-    match option {
-        libc::PR_CAPBSET_READ | libc::PR_GET_KEEPCAPS | libc::PR_GET_NO_NEW_PRIVS => {
-            Err(NoResult::Passed)
-        }
-        libc::PR_SET_NO_NEW_PRIVS => Ok(0),
-        _ => fail(Errno::EINVAL),
     }
 }
 

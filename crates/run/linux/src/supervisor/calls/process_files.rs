@@ -12,12 +12,11 @@ use nix::errno::Errno;
 use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, S_IWUSR};
 
 use super::target::{PseudoLookup, Target};
-use super::task_files::{self, DOCKER_INIT, Make, Task};
-use super::{memory_map, minimal_files, mount_table};
+use super::task_files::{self, DOCKER_INIT, Task};
+use super::{memory_map, mount_table};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::ids::ProcessId;
-use crate::quirks::Quirk;
 use crate::supervisor::answer::Answer;
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
@@ -49,7 +48,7 @@ pub(super) fn find(
             let rest = path.iter().skip(path.iter().count() - rest.len()).collect();
             return Ok(PseudoLookup::Continues(target.into_directory(call)?, rest));
         }
-        None if names.is_empty() || folders(call, task).any(|it| names == [it]) => {
+        None if names.is_empty() || folders(task).any(|it| names == [it]) => {
             Some(InodeKind::Directory([].into()))
         }
         None => match real_file(call, task, names) {
@@ -92,7 +91,7 @@ fn link<'a>(
         ["fd", number, rest @ ..] => {
             Some((descriptor(call, task, number).ok_or(Errno::ENOENT)?, rest))
         }
-        ["ns", name] if call.kernel.world.config.like_containers() => {
+        ["ns", name] => {
             let kind = NAMESPACES.iter().position(|it| it == name).ok_or(Errno::ENOENT)?;
             let number = FIRST_NAMESPACE + call.node.index() * NAMESPACES.len() + kind;
             let empty = InodeKind::File(Contents::default());
@@ -125,7 +124,7 @@ fn real_file(call: &Call<'_>, task: Task, names: &[&str]) -> Option<PathBuf> {
 fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
     let id = task.process;
     let process = &call.kernel.processes[id];
-    if let Some((_, make)) = texts(call).iter().find(|(name, _)| names == [*name]) {
+    if let Some((_, make)) = task_files::FILES.iter().find(|(name, _)| names == [*name]) {
         return Some(make(call, task));
     }
     Some(match names {
@@ -140,24 +139,13 @@ fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
         ["limits"] => process.limits.table(),
         ["mounts"] => mount_table::mounts(call),
         ["mountinfo"] => mount_table::mountinfo(call),
-        ["fdinfo", number] if call.kernel.world.config.like_containers() => {
-            descriptor_info(call, id, number.parse().ok()?)?
-        }
+        ["fdinfo", number] => descriptor_info(call, id, number.parse().ok()?)?,
         _ => return None,
     })
 }
 
-fn texts(call: &Call<'_>) -> &'static [(&'static str, Make)] {
-    if call.kernel.world.config.has(Quirk::BareMachines) {
-        &minimal_files::TASK_FILES
-    } else {
-        &task_files::FILES
-    }
-}
-
-fn folders(call: &Call<'_>, task: Task) -> impl Iterator<Item = &'static str> + use<> {
-    let newer = call.kernel.world.config.like_containers().then_some(["fdinfo", "net", "ns"]);
-    newer.into_iter().flatten().chain(["fd"]).chain(task.thread.is_none().then_some("task"))
+fn folders(task: Task) -> impl Iterator<Item = &'static str> {
+    ["fdinfo", "net", "ns", "fd"].into_iter().chain(task.thread.is_none().then_some("task"))
 }
 
 /// The names and file types in a folder below that of a process.
@@ -170,10 +158,10 @@ pub(super) fn list(call: &Call<'_>, task: Task, names: &[&str]) -> Vec<(String, 
         [.., "fdinfo"] => numbered(descriptors(call, task), S_IFREG),
         [.., "ns"] => NAMESPACES.map(|name| (name.to_owned(), S_IFLNK)).into(),
         _ => {
-            let texts = texts(call).iter().map(|(name, _)| *name);
+            let texts = task_files::FILES.iter().map(|(name, _)| *name);
             let files = texts.chain(REAL_FILES).chain(OWN_FILES).map(|name| (name, S_IFREG));
             let links = ["cwd", "exe", "root"].map(|name| (name, S_IFLNK));
-            let folders = folders(call, task).filter(|name| names.is_empty() || *name != "task");
+            let folders = folders(task).filter(|name| names.is_empty() || *name != "task");
             let all = files.chain(links).chain(folders.map(|name| (name, S_IFDIR)));
             all.map(|(name, format)| (name.to_owned(), format)).collect()
         }

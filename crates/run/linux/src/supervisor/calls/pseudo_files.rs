@@ -10,16 +10,14 @@ use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, S_IWUSR};
 use super::target::{PseudoLookup, Target};
 use super::task_files::Task;
 use super::{
-    hook_library, machine_files, minimal_files, network_files, node_preload, other_machines,
-    process_files, terminals,
+    hook_library, machine_files, network_files, node_preload, other_machines, process_files,
+    terminals,
 };
 use crate::conditions::ZONES_DIRECTORY;
-use crate::kernel::Config;
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
 use crate::kernel::fs::{Contents, Directory, Entry, InodeId, InodeKind};
 use crate::kernel::processes::INIT_PID;
 use crate::observations::Observation;
-use crate::quirks::Quirk;
 use crate::supervisor::answer::Answer;
 use crate::supervisor::call::Call;
 use crate::{MACHINES_DIRECTORY, STOP_FAULTS_PROGRAM, sdk_library};
@@ -46,10 +44,9 @@ const PATHS: [&str; 13] = [
 ];
 
 /// Whether the pseudo files begin at a path without links and dots.
-pub(super) fn hides_host(config: &Config, path: &Path) -> bool {
+pub(super) fn hides_host(path: &Path) -> bool {
     let is_at = |own: &str| path.as_os_str() == own;
-    PATHS.into_iter().any(is_at)
-        || config.sdk_files.is_some() && (sdk_library::is_at(path) || is_at(STOP_FAULTS_PROGRAM))
+    PATHS.into_iter().any(is_at) || sdk_library::is_at(path) || is_at(STOP_FAULTS_PROGRAM)
 }
 
 fn names_of(path: &Path) -> Vec<&str> {
@@ -110,13 +107,10 @@ fn find_of_kernel(
     }
     let kind = match task_of(call, names) {
         Some(task) => return process_files::find(call, task, path, &names[2..], follows),
-        None if call.kernel.world.config.like_containers() => machine_files::find(call, names),
-        None => minimal_files::find(call, names),
+        None => machine_files::find(call, names),
     };
     let mut target = Target::pseudo(call, path.to_owned(), kind);
-    if let Target::Entry(entry) = &mut target
-        && call.kernel.world.config.like_containers()
-    {
+    if let Target::Entry(entry) = &mut target {
         entry.write_error = match (names, entry.node) {
             (["dev", ..], _) => None,
             (["sys", ..], _) | (["proc", "sys", ..], Some(_)) => Some(Errno::EROFS),
@@ -172,10 +166,7 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
     } else if let Some(task) = task_of(call, &names) {
         return process_files::list(call, task, &names[2..]);
     }
-    let mut entries = match call.kernel.world.config.has(Quirk::BareMachines) {
-        false => machine_files::list(call, &names),
-        true => minimal_files::list(&names),
-    };
+    let mut entries = machine_files::list(call, &names);
     entries.extend(terminals::list(call, &names));
     let link = |name: &str| (name.to_owned(), S_IFLNK);
     match names[..] {
@@ -195,9 +186,7 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
 pub(super) fn refresh(call: &mut Call<'_>, inode: InodeId) -> Answer<()> {
     let path = call.tree().last_path_of(inode);
     let is_of_kernel = path.starts_with("/proc") || path.starts_with("/sys");
-    if is_of_kernel
-        && call.kernel.world.config.like_containers()
-        && let Some(PseudoLookup::Ends(Target::Entry(entry))) = find(call, &path, true)?
+    if is_of_kernel && let Some(PseudoLookup::Ends(Target::Entry(entry))) = find(call, &path, true)?
     {
         let new = entry.node.ok_or(Errno::ESRCH)?;
         call.tree()[inode].kind = call.tree()[new].kind.clone();

@@ -54,7 +54,7 @@ pub(super) fn set_policy(
 }
 
 pub(super) fn priorities(call: &Call<'_>, policy: i32) -> Answer<RangeInclusive<u64>> {
-    call.pass_in_older_plan()?;
+    call.pass_if_host_is_visible()?;
     match policy {
         libc::SCHED_OTHER | libc::SCHED_BATCH | libc::SCHED_IDLE | libc::SCHED_DEADLINE => {
             Ok(0..=0)

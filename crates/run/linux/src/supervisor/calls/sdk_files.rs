@@ -20,12 +20,11 @@ const GLIBC_NOTE: &[u8] = b"\x04\0\0\0\x10\0\0\0\x01\0\0\0GNU\0";
 
 /// `None` if the path is not that of such a file. A file of the host at the same path is hidden.
 pub(super) fn find(call: &mut Call<'_>, path: &Path) -> Option<Target> {
-    let files = call.kernel.world.config.sdk_files.as_ref()?;
     let contents = if sdk_library::is_at(path) {
         let library = own_libraries::contents(&call.mounts().host, path, call.hides_host())?;
         can_load_libraries(call).then(|| Contents::of(library))
     } else if path == Path::new(STOP_FAULTS_PROGRAM) {
-        Some(Contents::of(files.stop_faults_script.as_bytes()))
+        Some(Contents::of(call.kernel.world.config.stop_faults_script.as_bytes()))
     } else {
         return None;
     };

@@ -11,7 +11,6 @@ use crate::kernel::processes::{INIT_PID, Process, Selection};
 use crate::kernel::signals::{
     FIRST_REAL_TIME_SIGNAL, MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, UNBLOCKABLE,
 };
-use crate::quirks::Quirk;
 use crate::supervisor::abi::{Siginfo, Timespec};
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, require};
 use crate::supervisor::arguments::{Argument as _, Fd, Ptr};
@@ -186,11 +185,9 @@ pub(super) fn to_thread(
     send(call, own, Recipient::Thread(ThreadId(call.id_of_pid(id as u32))), signal, info)
 }
 
-/// In older plans any process may signal any other.
 fn may_signal(call: &Call<'_>, id: ProcessId, signal: i32) -> bool {
     let other = &call.kernel.processes[id];
-    call.kernel.world.config.has(Quirk::BareMachines)
-        || call.credentials().may_signal(&other.credentials)
+    call.credentials().may_signal(&other.credentials)
         || signal == libc::SIGCONT && other.session == call.kernel.processes[call.process].session
 }
 

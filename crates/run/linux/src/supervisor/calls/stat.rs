@@ -204,12 +204,10 @@ pub(super) fn statx(call: &mut Call<'_>, at: At, mask: i32, to: Ptr<Statx>) -> A
 }
 
 /// Libraries tell the version of cgroups by the type of the file system.
-fn kind_of_pseudo_file(call: &Call<'_>, target: &Target) -> libc::c_long {
-    let is_in = |folder: &str| {
-        call.kernel.world.config.like_containers()
-            && matches!(target, Target::Entry(entry) if entry.path.starts_with(folder))
-    };
-    if is_in("/dev/pts") && call.kernel.world.config.has_terminals() {
+fn kind_of_pseudo_file(target: &Target) -> libc::c_long {
+    let is_in =
+        |folder: &str| matches!(target, Target::Entry(entry) if entry.path.starts_with(folder));
+    if is_in("/dev/pts") {
         return libc::DEVPTS_SUPER_MAGIC;
     }
     let kinds = [
@@ -226,7 +224,7 @@ fn kind_of_pseudo_file(call: &Call<'_>, target: &Target) -> libc::c_long {
 pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
     let target = resolve(call, at)?;
     let device = status_of(call, at, target.clone())?.0.device;
-    let of_pseudo_file = kind_of_pseudo_file(call, &target);
+    let of_pseudo_file = kind_of_pseudo_file(&target);
     let (superblock, is_read_only) = match target {
         Target::Entry(entry) => {
             (call.tree()[entry.inode()?].superblock, call.tree().check_writable(&entry).is_err())

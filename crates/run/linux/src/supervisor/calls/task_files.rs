@@ -14,7 +14,7 @@ use crate::kernel::signals::{MAX_SIGNAL, Recipient, SignalSet, bit};
 use crate::supervisor::call::Call;
 
 /// The memory use that `/proc` reports for every process. The real one differs from run to run.
-pub(super) const USED_PAGES: u64 = 8192;
+const USED_PAGES: u64 = 8192;
 pub(super) const DOCKER_INIT: &str = "/sbin/docker-init";
 /// Programs may write to these, which changes nothing.
 pub(super) const WRITABLE: [&str; 4] = ["coredump_filter", "loginuid", "oom_adj", "oom_score_adj"];
@@ -165,7 +165,7 @@ impl Task {
         ]
     }
 
-    pub(super) fn start_of_stack(self, call: &Call<'_>) -> u64 {
+    fn start_of_stack(self, call: &Call<'_>) -> u64 {
         let process = self.data(call);
         if process.is_alive() { process.start_of_stack } else { 0 }
     }
@@ -229,7 +229,7 @@ fn stat(call: &Call<'_>, task: Task) -> String {
     )
 }
 
-pub(super) fn line_of_ids(Ids { real, effective, saved, file_system }: Ids) -> String {
+fn line_of_ids(Ids { real, effective, saved, file_system }: Ids) -> String {
     format!("{real}\t{effective}\t{saved}\t{file_system}")
 }
 

@@ -27,7 +27,7 @@ pub(super) struct TerminalFile {
 /// The device at a path, if it is one for pseudo-terminals.
 pub(super) fn find(call: &mut Call<'_>, names: &[&str]) -> Option<InodeId> {
     match names {
-        ["dev", "ptmx"] | ["dev", "pts", "ptmx"] if call.kernel.world.config.has_terminals() => {
+        ["dev", "ptmx"] | ["dev", "pts", "ptmx"] => {
             let path = ["/"].iter().chain(names).collect();
             Some(call.tree().add_pseudo(InodeKind::Device(Device::Multiplexer), path))
         }
@@ -38,10 +38,10 @@ pub(super) fn find(call: &mut Call<'_>, names: &[&str]) -> Option<InodeId> {
 
 /// The names and file types of such devices in a folder.
 pub(super) fn list(call: &Call<'_>, names: &[&str]) -> Vec<(String, u32)> {
-    let ptmx = call.kernel.world.config.has_terminals().then(|| ("ptmx".to_owned(), S_IFCHR));
+    let ptmx = ("ptmx".to_owned(), S_IFCHR);
     match names {
-        ["dev"] => Vec::from_iter(ptmx),
-        ["dev", "pts"] => slaves(call).map(|(name, _)| (name, S_IFCHR)).chain(ptmx).collect(),
+        ["dev"] => vec![ptmx],
+        ["dev", "pts"] => slaves(call).map(|(name, _)| (name, S_IFCHR)).chain([ptmx]).collect(),
         _ => Vec::new(),
     }
 }

@@ -41,7 +41,7 @@ fn change<T>(call: &mut Call<'_>, kind: Kind, how: impl FnOnce(&mut Ids, bool) -
         Kind::Group => call.caller().credentials.group = new,
     }
     let has_other_rights = new.effective != old.effective || new.file_system != old.file_system;
-    if has_other_rights && call.kernel.world.config.like_containers() {
+    if has_other_rights {
         call.caller().parent_death_signal = 0;
     }
     result
@@ -110,7 +110,6 @@ pub(super) fn capget(call: &mut Call<'_>, header: Ptr<u32>, to: Option<Ptr<[u32;
 }
 
 pub(super) fn capset(call: &mut Call<'_>, header: Ptr<u32>, from: Ptr<[u32; 3]>) -> Answer {
-    require(call.kernel.world.config.like_containers(), Errno::EPERM)?;
     let (words, id) = load_header(call, header)?;
     let words = words.ok_or(Errno::EINVAL)?;
     require(id == 0 || id == call.pid_of(call.thread.0), Errno::EPERM)?;
@@ -121,7 +120,6 @@ pub(super) fn capset(call: &mut Call<'_>, header: Ptr<u32>, from: Ptr<[u32; 3]>)
 
 /// Entrypoints use `chroot --userspec=USER /` only to change the user.
 pub(super) fn chroot(call: &mut Call<'_>, at: At) -> Answer {
-    require(call.kernel.world.config.like_containers(), Errno::EPERM)?;
     let directory = resolve(call, at)?.into_directory(call)?;
     require(call.credentials().capabilities.has(SYS_CHROOT), Errno::EPERM)?;
     if directory.inode() != Target::root(call).into_directory(call)?.inode() {

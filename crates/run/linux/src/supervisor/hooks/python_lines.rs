@@ -13,7 +13,6 @@ use quorate_world::NodeId;
 use crate::PAGE_BYTES;
 use crate::kernel::Kernel;
 use crate::kernel::ids::ThreadId;
-use crate::quirks::Quirk;
 use crate::tracee::{Memory, Tracee};
 
 /// Those of all interpreters of a run.
@@ -59,7 +58,7 @@ impl PythonLines {
         let tree = &kernel.storage[process.node.index()].tree;
         let directory = tree.path_of_directory(mounts, &process.directory);
         let path = directory.join(name);
-        if !kernel.world.config.has(Quirk::UnsampledCoverage) && is_vendored(&path, &directory) {
+        if is_vendored(&path, &directory) {
             return 0;
         }
         let key = (process.node, path);

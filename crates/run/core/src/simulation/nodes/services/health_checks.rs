@@ -8,7 +8,6 @@ use quorate_engine::trace::Entity;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::container::ProcessRole;
 use quorate_linux::kernel::{ExitStatus, JobId};
-use quorate_linux::quirks::Quirk;
 
 use super::{look_again_later, main_of, plan_of};
 use crate::failures::early_exit::{EarlyExit, Symptom, Timeout, quote};
@@ -125,9 +124,7 @@ impl Health {
         let command = quote(&command_line(&check.arguments));
         cx.note_step(id, format!("its health check {how}"), vec![Entity::topic("health")]);
         self.last_failure = format!("\n  Its health check `{command}` {how}.{lines}");
-        let time =
-            if cx.plan.has(Quirk::HealthChecksDatedByEnd) { cx.now() } else { self.check_began };
-        self.failures += u32::from(!self.is_in_start_period(time, check));
+        self.failures += u32::from(!self.is_in_start_period(self.check_began, check));
         // After an interrupted start, the operator tries again until the time for a recovery is over.
         let may_take_longer = self.has_ever_passed || cx.checks.interruption.is_some();
         if self.failures >= check.retries && is_awaited(cx, id) && !may_take_longer {

@@ -7,7 +7,6 @@
 use quorate_engine::{NodeId, WorldTime};
 use quorate_linux::container::{Volume, VolumeSource};
 use quorate_linux::kernel::ExitStatus;
-use quorate_linux::quirks::Quirk;
 
 use super::plan_of;
 use crate::failures::early_exit::{EarlyExit, Symptom};
@@ -50,7 +49,7 @@ impl Nodes {
     pub(super) fn require_no_restart_loop(&self, cx: &Context<'_>) -> RunResult {
         // After a fault, a service may rightly wait for a stale lock to expire.
         let is_undisturbed = cx.phase() == Phase::Starting && cx.checks.interruption.is_none();
-        if !is_undisturbed || cx.plan.has(Quirk::EndlessRestartLoops) {
+        if !is_undisturbed {
             return Ok(());
         }
         for id in cx.plan.node_ids() {

@@ -1,7 +1,6 @@
 //! Networks of containers, and the name server.
 
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 
 use nix::errno::Errno;
 use quorate_world::NodeId;
@@ -12,9 +11,8 @@ use super::{Test, address};
 use crate::container::{Attachment, Container};
 use crate::kernel::config::{Config, MachineConfig};
 use crate::kernel::ids::FileId;
-use crate::kernel::net::{Envelope, Network, Protocol, name_files};
+use crate::kernel::net::{Envelope, Network, Protocol};
 use crate::kernel::world::World;
-use crate::quirks::Quirk;
 
 const NAME_SERVER: &str = "127.0.0.11:53";
 /// It is no container.
@@ -181,14 +179,4 @@ fn a_damaged_query_gets_a_well_formed_reply_or_none() {
     let id = test.stream_to_name_server();
     test.net.send(&mut test.world, id, &[0; 5], Envelope::default());
     assert_eq!(test.net[id].error, Some(Errno::ECONNRESET));
-}
-
-#[test]
-fn the_machines_of_older_plans_have_no_name_server() {
-    let mut test = Test::new();
-    Arc::make_mut(&mut test.world.config).quirks = vec![Quirk::BareMachines];
-    assert_eq!(test.ask(PLAIN, query("n1", TYPE::A)), None);
-    let texts = name_files(&test.world.config, PLAIN).map(|(_, text)| text);
-    let hosts = "127.0.0.1 localhost\n::1 ip6-localhost\n10.0.0.1 n0\n10.0.0.2 n1\n";
-    assert_eq!(texts, ["n0\n", hosts, "nameserver 127.0.0.1\n"]);
 }

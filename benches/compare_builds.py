@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares two builds of `quorate run`, which work on each case side by side, with one job each.
 
-    benches/compare_builds.py fault-time OLD NEW 'redis.toml --seeds 40'
+    benches/compare_builds.py fault-time OLD NEW 'redis.toml --runs 40'
     benches/compare_builds.py first-report OLD NEW 'races.toml --set race=a' etcd-one.toml
     benches/compare_builds.py shrinking OLD NEW out/etcd-one-3/repro.toml
 

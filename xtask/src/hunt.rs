@@ -107,8 +107,11 @@ impl Hunt {
     /// Only the time until the first report counts, so the campaign ends there and does not shrink.
     fn arguments(&self, seeds: &Range<u64>) -> Vec<String> {
         let (from, count) = (seeds.start, seeds.end - seeds.start);
-        let size =
-            if self.command.iter().any(|word| word == ALL_SCENARIOS) { "runs" } else { "seeds" };
+        let size = if self.command.iter().any(|word| word == ALL_SCENARIOS) {
+            "runs"
+        } else {
+            "runs-per-scenario"
+        };
         let options = format!(
             "--format json --from {from} --{size} {count} --jobs 1 --max-failures 1 --no-shrink --out"
         );

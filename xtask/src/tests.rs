@@ -210,8 +210,12 @@ fn a_campaign_continues_after_reports_that_the_canary_does_not_accept() {
     assert_eq!(
         calls,
         [
-            format!("sim crash-loop swarm --format json --from 2000001 --seeds 5000 {options}"),
-            format!("sim crash-loop swarm --format json --from 2000004 --seeds 4997 {options}"),
+            format!(
+                "sim crash-loop swarm --format json --from 2000001 --runs-per-scenario 5000 {options}"
+            ),
+            format!(
+                "sim crash-loop swarm --format json --from 2000004 --runs-per-scenario 4997 {options}"
+            ),
             "replay o/repro.toml --format json".to_owned(),
         ]
     );

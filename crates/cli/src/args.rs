@@ -8,7 +8,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 use quorate_cli_core::commands::HistoryCommand;
 use quorate_cli_core::help;
-use quorate_cli_core::output::{Format, GlobalArgs};
+use quorate_cli_core::output::GlobalArgs;
 
 use crate::commands::crash_command::CrashArgs;
 use crate::commands::doctor::DoctorArgs;
@@ -44,15 +44,6 @@ pub(crate) struct Cli {
     pub(crate) global: GlobalArgs,
     #[command(subcommand)]
     pub(crate) command: Command,
-}
-
-impl Cli {
-    pub(crate) fn format(&self) -> Format {
-        match &self.command {
-            Command::OfStore(command) if command.asks_for_json() => Format::Json,
-            _ => self.global.format,
-        }
-    }
 }
 
 #[derive(Debug, Subcommand)]

@@ -34,25 +34,6 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("workload", &["COMMAND", "NAME"], "what the clients do"),
 ];
 
-/// A command, a flag of an earlier release, and today's flag.
-const OLD_SPELLINGS: &[(&str, &str, &str)] = &[
-    ("check", "from", "input-format"),
-    ("check", "timeout", "for"),
-    ("convert", "from", "input-format"),
-    ("crash", "seeds", "runs"),
-    ("etcd-client", "timeout", "request-timeout"),
-    ("maelstrom test", "seeds", "runs"),
-    ("model", "explore", "serve"),
-    ("record", "duration", "for"),
-    ("record", "timeout", "request-timeout"),
-    ("run", "seeds", "runs"),
-    ("shrink", "reruns", "runs"),
-    ("shrink", "shrink-for", "for"),
-    ("sim", "seeds", "runs-per-scenario"),
-    ("test", "seeds", "runs"),
-    ("view", "from", "input-format"),
-];
-
 /// Their flags are etcd's.
 const ETCD_COMMANDS: [&str; 3] = ["serve", "restore", "migrate"];
 /// So many flags fit on the first screen of `-h`.
@@ -120,13 +101,9 @@ fn a_meaning_has_one_spelling() {
 }
 
 #[test]
-fn old_spellings_are_hidden_aliases() {
-    let root = grammar();
-    let commands = commands_below(&root);
-    for (command, old, new) in OLD_SPELLINGS {
-        let hidden = shown_flags(commands[*command])[new].get_aliases().unwrap_or_default();
-        assert!(hidden.contains(old), "{command} --{old}");
-    }
+fn etcd_client_takes_the_flags_of_stored_plans() {
+    let line = "quorate etcd-client --endpoints a:1 --seed 1 --number 0 --clients 3 --timeout 3s";
+    grammar().try_get_matches_from(line.split(' ')).expect("the flags are known");
 }
 
 #[test]

@@ -69,7 +69,7 @@ pub fn execute(name: String, line: Vec<OsString>) -> ExitCode {
             return Exit::Error.into();
         }
     };
-    let output = Output::new(cli.format(), cli.global.color).with_json_log(json_log);
+    let output = Output::new(cli.global.format, cli.global.color).with_json_log(json_log);
     for warning in warnings {
         output.warning(warning);
     }

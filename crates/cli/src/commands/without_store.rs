@@ -32,10 +32,6 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    pub(crate) fn asks_for_json(&self) -> bool {
-        false
-    }
-
     pub(crate) fn run(&self, _: &Output) -> Result<Exit, Error> {
         Err(is_needed_by("this command"))
     }

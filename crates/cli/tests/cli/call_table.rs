@@ -40,8 +40,8 @@ fn the_calls_and_their_faults_survive_resuming_and_merging() {
     let folder = require!(folder_with(BANK));
     folder.write("bank.pl", SERVER);
     for args in [
-        "cluster.toml --from 1 --seeds 8 --jobs 1 --shard 1/2 --out a",
-        "cluster.toml --from 1 --seeds 8 --jobs 1 --shard 2/2 --out b",
+        "cluster.toml --from 1 --runs 8 --jobs 1 --shard 1/2 --out a",
+        "cluster.toml --from 1 --runs 8 --jobs 1 --shard 2/2 --out b",
         "--resume a",
         "--merge a b",
     ] {
@@ -72,7 +72,7 @@ fn only_the_faults_that_the_file_allows_are_left() {
     require!(need_programs(&["bash", "perl"]));
     let folder = require!(folder_with(&BANK.replace("[faults]", "[faults.reset]")));
     folder.write("bank.pl", SERVER);
-    let args = "run cluster.toml --from 1 --seeds 1 --format json";
+    let args = "run cluster.toml --from 1 --runs 1 --format json";
     let summary = folder.run(args).json_lines().pop().unwrap();
     let stock = &summary["search"]["cluster"]["calls"][0];
     assert_eq!(stock["request"], "GET /stock");

@@ -12,7 +12,7 @@ use crate::sim_replay_and_shrink::{end, storm};
 use crate::transcript::{outline, transcript};
 
 /// One scenario whose runs pass, and one whose runs fail.
-const TWO_SCENARIOS: &str = "sim smoke storm.toml --from 1 --seeds 7";
+const TWO_SCENARIOS: &str = "sim smoke storm.toml --from 1 --runs-per-scenario 7";
 
 /// The JSON lines without times and paths.
 fn said(run: &Run) -> Vec<Value> {
@@ -82,7 +82,7 @@ fn a_campaign_can_be_viewed_however_short_it_was() {
     workdir.run("sim smoke --seed 1").expect_code(0);
     assert!(!workdir.join("out").exists(), "one seed that passes leaves nothing");
     for (scenario, title) in [("smoke", "0 failures in 2"), ("storm.toml", "1 failure in 2")] {
-        workdir.run(&format!("sim {scenario} --seeds 2 --from 1"));
+        workdir.run(&format!("sim {scenario} --runs-per-scenario 2 --from 1"));
         workdir.run("view out").expect_code(0);
         let page = workdir.read("page.html");
         assert!(page.contains(title), "{page}");
@@ -150,14 +150,18 @@ fn merged_shards_report_the_same_as_the_whole_campaign() {
 #[test]
 fn a_shard_without_seeds_succeeds_and_can_be_merged() {
     let workdir = Workdir::new();
-    workdir.run("sim smoke --from 1 --seeds 1 --shard 1/2 --out all/one").expect_code(0);
+    workdir
+        .run("sim smoke --from 1 --runs-per-scenario 1 --shard 1/2 --out all/one")
+        .expect_code(0);
     let runs = [
-        workdir.run("sim smoke --from 1 --seeds 1 --shard 2/2 --out all/two").expect_code(0),
+        workdir
+            .run("sim smoke --from 1 --runs-per-scenario 1 --shard 2/2 --out all/two")
+            .expect_code(0),
         workdir.run("sim --merge all/two").expect_code(3),
         workdir.run("sim --merge all").expect_refusal(),
     ];
     assert_snapshot!(outline(runs), @"
-    $ quorate sim smoke --from 1 --seeds 1 --shard 2/2 --out all/two
+    $ quorate sim smoke --from 1 --runs-per-scenario 1 --shard 2/2 --out all/two
     ran          0 runs of smoke: [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     next         run longer, for example with --for 1h; --verbose prints statistics
@@ -193,19 +197,19 @@ fn a_merge_says_why_shards_do_not_add_up() {
         // The reasons are on standard error. Other tests have the summary.
         merges.push(Run { stdout: String::new(), ..merged });
     };
-    sim("smoke --seeds 2 --shard 1/2 --out one");
-    sim("smoke --seeds 4 --shard 2/2 --out longer");
+    sim("smoke --runs-per-scenario 2 --shard 1/2 --out one");
+    sim("smoke --runs-per-scenario 4 --shard 2/2 --out longer");
     merge("one longer", 3);
-    sim("alone --seeds 2 --shard 2/2 --out other");
+    sim("alone --runs-per-scenario 2 --shard 2/2 --out other");
     merge("one other", 3);
-    sim("smoke --seeds 2 --shard 1/1 --out whole");
+    sim("smoke --runs-per-scenario 2 --shard 1/1 --out whole");
     merge("whole one", 0);
-    sim("smoke --seeds 2 --shard 2/2 --out one");
+    sim("smoke --runs-per-scenario 2 --shard 2/2 --out one");
     merge("one", 3);
     merge("one/campaign.json one/campaign-2.json", 0);
-    sim("smoke --seeds 2 --shard 1/2 --out first");
-    sim("smoke --seeds 2 --shard 2/2 --out second");
-    sim("smoke --seeds 3 --shard 1/3 --out stray");
+    sim("smoke --runs-per-scenario 2 --shard 1/2 --out first");
+    sim("smoke --runs-per-scenario 2 --shard 2/2 --out second");
+    sim("smoke --runs-per-scenario 3 --shard 1/3 --out stray");
     merge("stray first second", 0);
 
     let stopped = workdir.read("first/campaign.json").replace("\"complete\"", "\"stopped\"");

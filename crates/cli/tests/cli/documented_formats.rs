@@ -269,7 +269,7 @@ fn the_history_on_the_page_is_valid() {
 #[test]
 fn campaign_reports_and_files_have_the_fields_of_the_page() {
     let workdir = storm();
-    let args = "sim smoke storm.toml --from 1 --seeds 3 --shard 1/1 --format json";
+    let args = "sim smoke storm.toml --from 1 --runs-per-scenario 3 --shard 1/1 --format json";
     let lines = workdir.run(args).expect_code(1).json_lines();
     let (summary, failing) = lines.split_last().expect("there is a summary");
     hold("quorate sim", 0, failing);

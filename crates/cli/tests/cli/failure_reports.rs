@@ -127,7 +127,7 @@ fn the_processor_time_leaves_out_what_the_process_did_before_it_became_quorate()
 fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() {
     let workdir = storm();
     workdir
-        .run("sim --seeds 2 --from 0x9d7161cda269 --no-shrink --max-failures 1 smoke storm.toml");
+        .run("sim --runs-per-scenario 2 --from 0x9d7161cda269 --no-shrink --max-failures 1 smoke storm.toml");
     let mut record: Value =
         serde_json::from_str(&workdir.read("out/campaign.json")).expect("it is JSON");
     let names = Vec::from_iter((0..19).map(|number| format!("a-long-scenario-{number}")));

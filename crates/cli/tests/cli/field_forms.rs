@@ -28,7 +28,7 @@ fn a_fault_of_a_scenario_needs_no_field() {
 fn a_fault_of_a_cluster_needs_no_field() {
     let text = format!("check = 'true'\n{NODES}{}[[triggered]]", empty_tables("cluster"));
     let folder = require!(folder_with(&text));
-    let run = folder.run("run cluster.toml --from 1 --seeds 3").expect_code(0);
+    let run = folder.run("run cluster.toml --from 1 --runs 3").expect_code(0);
     assert!(run.stdout.contains("power_loss "), "{run}");
 }
 

@@ -71,7 +71,7 @@ fn a_campaign_is_the_same_at_any_number_of_jobs_even_if_one_is_killed() {
     // From the 65th run on, jobs work ahead of the window.
     let [one, two, five] = [1, 2, 5].map(|jobs| {
         let out = format!("out/{jobs}");
-        let campaign = start(&folder, &format!("--seeds 75 --jobs {jobs} --out {out}"));
+        let campaign = start(&folder, &format!("--runs 75 --jobs {jobs} --out {out}"));
         if jobs == 2 {
             let job = two_jobs_of(&campaign).and_then(|jobs| Pid::from_raw(jobs[0]));
             kill_process(job.expect("each job has a process"), Signal::KILL).expect("it is there");

@@ -16,9 +16,19 @@ fn assert_report(folder: &Workdir, command: &str, code: i32, parts: &[&str]) {
 fn a_merge_passes_only_with_all_shards() {
     let folder = Workdir::new();
     let passed = [r#"tests="1" failures="0" errors="0""#, r#"name="smoke"/>"#];
-    assert_report(&folder, "sim smoke --from 1 --seeds 4 --shard 1/2 --out a", 0, &passed);
+    assert_report(
+        &folder,
+        "sim smoke --from 1 --runs-per-scenario 4 --shard 1/2 --out a",
+        0,
+        &passed,
+    );
     assert_report(&folder, "sim --merge a", 3, &[r#"<error message="some shards have not ended"#]);
-    assert_report(&folder, "sim smoke --from 1 --seeds 4 --shard 2/2 --out b", 0, &passed);
+    assert_report(
+        &folder,
+        "sim smoke --from 1 --runs-per-scenario 4 --shard 2/2 --out b",
+        0,
+        &passed,
+    );
     assert_report(&folder, "sim --merge a b", 0, &passed);
 }
 

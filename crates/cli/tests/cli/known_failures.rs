@@ -29,7 +29,7 @@ fn a_failure_that_is_set_aside_is_counted_and_reveals_the_next() {
     let folder = require!(folder_with(TWO_BUGS));
     let runs = [
         folder.run("run cluster.toml --seed 1 --known-failure AssertionFailed").expect_code(1),
-        folder.run(&format!("run cluster.toml --from 1 --seeds 3 {BOTH}")).expect_code(0),
+        folder.run(&format!("run cluster.toml --from 1 --runs 3 {BOTH}")).expect_code(0),
     ];
     assert_snapshot!(outline(runs));
     let replayed = folder.run("replay out/cluster-1").expect_code(1);
@@ -44,7 +44,7 @@ fn a_resumed_campaign_keeps_its_names_and_a_merge_adds_their_runs() {
         run.json_lines().pop().expect("a summary")["known_failures"].take()
     };
     let counts = |runs: u64| json!({ "AssertionFailed": runs, "fixed long ago": 0 });
-    let first = "cluster.toml --from 1 --seeds 6 --no-shrink --known-failure AssertionFailed";
+    let first = "cluster.toml --from 1 --runs 6 --no-shrink --known-failure AssertionFailed";
     assert_eq!(known(&format!("{first} --shard 1/2 --out a --max-failures 1"), 1), counts(1));
     assert_snapshot!(refusals(
         &folder,

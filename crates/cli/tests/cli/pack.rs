@@ -156,7 +156,7 @@ fn an_archive_has_only_the_values_that_were_asked_for_and_a_divergence_names_the
         ("JAVA_OPTS", "-Dkey=hunter2"),
         ("LC_TOKEN", "hunter2"),
     ];
-    run_with(&in_ci, "test --from 1 --seeds 1 --no-shrink -- sh test.sh").expect_code(1);
+    run_with(&in_ci, "test --from 1 --runs 1 --no-shrink -- sh test.sh").expect_code(1);
     let pack = |flags: &str| run_with(&in_ci, &format!("pack out/sh-1 {flags}")).expect_code(0);
     let replay = |name: &str| {
         run_with(&[("TZ", "Asia/Tokyo")], &format!("replay {name}")).expect_code(1).stdout

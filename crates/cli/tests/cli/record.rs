@@ -215,7 +215,7 @@ fn every_kind_of_operation_is_answered_and_valid_beside_a_client_that_writes_and
     for seed in 1.. {
         assert!(seed < 60, "nobody has answered {missing:?}");
         let seed = seed.to_string();
-        let run = store.record(&["--seed", &seed, "--compact", "--defragment", "--json"]);
+        let run = store.record(&["--seed", &seed, "--compact", "--defragment", "--format", "json"]);
         let run = run.expect_code(0);
         assert_eq!(run.json_lines()[0]["verdict"], "valid");
         let events = store.events();

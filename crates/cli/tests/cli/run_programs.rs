@@ -89,7 +89,7 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
 #[test]
 fn each_run_that_fails_like_an_earlier_one_keeps_a_schedule_that_replays() {
     let folder = require!(folder_with(FORGETFUL));
-    let args = "run cluster.toml --from 1 --seeds 12 --no-shrink --format json";
+    let args = "run cluster.toml --from 1 --runs 12 --no-shrink --format json";
     let mut lines = folder.run(args).expect_code(1).json_lines();
     lines.retain(|line| line["like"].is_object());
     assert!(!lines.is_empty());
@@ -118,7 +118,7 @@ echo '{"antithesis_assert":{"assert_type":"sometimes","message":"'${number##* }'
 #[test]
 fn a_program_that_starts_quickly_draws_anew_in_many_runs() {
     let folder = require!(folder_with(DRAWS_AT_START));
-    let run = folder.run("run cluster.toml --from 1 --seeds 40 --format json").expect_code(0);
+    let run = folder.run("run cluster.toml --from 1 --runs 40 --format json").expect_code(0);
     let summary = run.json_lines().remove(0);
     let numbers = summary["reached"].as_object().expect("marks").len();
     assert_eq!(summary["search"]["cluster"]["starts"], numbers, "{summary}");
@@ -135,7 +135,7 @@ fn a_run_that_continues_another_does_not_have_the_name_of_its_seed() {
         )
     };
     let of_campaign = ["cluster-5", "cluster-from-5-run-2"];
-    assert_eq!(names("cluster.toml --from 5 --seeds 2 --no-shrink"), of_campaign);
+    assert_eq!(names("cluster.toml --from 5 --runs 2 --no-shrink"), of_campaign);
     assert_eq!(names("--merge out"), of_campaign);
     assert_eq!(names("cluster.toml --seed 6 --no-shrink"), ["cluster-6"]);
     let replayed = folder.run("replay out/cluster-5/others/cluster-from-5-run-2.toml").stdout;
@@ -154,8 +154,8 @@ fn shards_of_our_own_server_merge_into_the_sum_of_their_runs() {
         let summary = run.json_lines().pop().expect("a summary");
         ["seeds", "events", "operations"].map(|name| summary[name].as_u64().expect("a count"))
     };
-    let one = summary("cluster.toml --from 1 --seeds 2 --shard 1/2 --out a");
-    let other = summary("cluster.toml --from 1 --seeds 2 --shard 2/2 --out b");
+    let one = summary("cluster.toml --from 1 --runs 2 --shard 1/2 --out a");
+    let other = summary("cluster.toml --from 1 --runs 2 --shard 2/2 --out b");
     assert_eq!(other, summary("cluster.toml --seed 2"));
     assert_eq!(summary("--merge a b"), [0, 1, 2].map(|at| one[at] + other[at]));
 }
@@ -177,13 +177,13 @@ echo up; sleep 999'''
 fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
     let folder = require!(folder_with(MARKS));
     let shards = (1..=8).map(|shard| {
-        let args = format!("run cluster.toml --from 1 --seeds 8 --shard {shard}/8 --out {shard}");
+        let args = format!("run cluster.toml --from 1 --runs 8 --shard {shard}/8 --out {shard}");
         let summary = folder.run(&format!("{args} --format json")).json_lines().remove(0);
         assert_eq!(summary["unreached"].as_array().map(Vec::len), Some(2), "{summary}");
         shard.to_string()
     });
     let merge = format!("run --merge {}", Vec::from_iter(shards).join(" "));
-    let commands = [&merge, "run cluster.toml --from 1 --seeds 8"];
+    let commands = [&merge, "run cluster.toml --from 1 --runs 8"];
     assert_snapshot!(outline(commands.map(|args| folder.run(args).expect_code(0))));
 }
 
@@ -308,9 +308,9 @@ fn a_search_is_resumed_pooled_and_shown() {
         let summary = run.json_lines().pop().expect("a summary");
         summary["search"]["cluster"]["features"].as_u64().expect("a number")
     };
-    let learnt = features("cluster.toml --from 1 --seeds 24 --out long");
-    assert!(features("cluster.toml --from 100 --seeds 2 --out alone") < learnt);
-    assert!(features("cluster.toml --from 100 --seeds 2 --out pooled --pool long") >= learnt);
+    let learnt = features("cluster.toml --from 1 --runs 24 --out long");
+    assert!(features("cluster.toml --from 100 --runs 2 --out alone") < learnt);
+    assert!(features("cluster.toml --from 100 --runs 2 --out pooled --pool long") >= learnt);
     assert_eq!(features("--resume long"), learnt);
     assert_eq!(features("--merge long pooled"), features("--resume pooled"));
 
@@ -341,7 +341,7 @@ fn a_failed_check_is_among_what_has_happened() {
 fn a_campaign_ends_with_its_first_run_if_a_service_cannot_start() {
     let folder = require!(folder_with(""));
     folder.write("compose.yaml", "services: {app: {command: 'false', restart: always}}");
-    let run = folder.run("run compose.yaml --from 1 --seeds 4 --jobs 2").expect_code(4);
+    let run = folder.run("run compose.yaml --from 1 --runs 4 --jobs 2").expect_code(4);
     assert!(run.stdout.contains("1 failure in 1 run"), "{run}");
     assert!(run.stdout.contains("where the services do not start"), "{run}");
     assert!(!run.stderr.contains("to continue"), "{run}");
@@ -349,6 +349,6 @@ fn a_campaign_ends_with_its_first_run_if_a_service_cannot_start() {
     assert!(replay.stdout.contains("trace    the same"), "{replay}");
     let resumed = folder.run("run --resume").expect_code(4);
     assert!(resumed.stdout.contains("4 of 4 runs"), "{resumed}");
-    let json = folder.run("run compose.yaml --from 1 --seeds 4 --format json").expect_code(4);
+    let json = folder.run("run compose.yaml --from 1 --runs 4 --format json").expect_code(4);
     assert!(json.stderr.contains("the services do not start"), "{json}");
 }

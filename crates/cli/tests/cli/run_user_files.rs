@@ -29,7 +29,7 @@ model = "register"
 operations = ["read"]
 command = '''while read line; do echo '{"type":"ok","result":{"value":null}}'; done'''
 "#;
-const ONE_SEED: &str = "run cluster.toml --from 1 --seeds 1 --no-shrink";
+const ONE_SEED: &str = "run cluster.toml --from 1 --runs 1 --no-shrink";
 
 fn replay_in(folder: &Path, args: &[&str], code: i32) -> Value {
     let mut command = quorate();
@@ -69,7 +69,7 @@ fn what_a_shell_would_misread_is_refused_with_its_cause() {
     let folder = require!(folder_with(CLUSTER));
     folder.write("verdict.sh", "true\r\n");
     assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @"
-    $ quorate run cluster.toml --from 1 --seeds 1 --no-shrink
+    $ quorate run cluster.toml --from 1 --runs 1 --no-shrink
     --- stderr
     error: cluster, seed 1: on n0, `sh` runs the script [FOLDER]/verdict.sh, which ends its lines with a carriage return (CRLF or CR)
       The last lines of n0:
@@ -82,7 +82,7 @@ fn what_a_shell_would_misread_is_refused_with_its_cause() {
 
     folder.write("cluster.toml", &CLUSTER.replace("sh last", "sh –last"));
     assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @r#"
-    $ quorate run cluster.toml --from 1 --seeds 1 --no-shrink
+    $ quorate run cluster.toml --from 1 --runs 1 --no-shrink
     --- stderr
     error: cluster.toml:3:9: this string has a typographic dash (U+2013), which a program treats as a letter
       3 | check = """

@@ -57,13 +57,13 @@ fn a_shard_goes_on_from_what_another_has_found() {
     let if_listed = "echo 'start {seed}' | grep -qxf names || exec sleep 9999999\nexec >>";
     folder.write("cluster.toml", &NAMED_STARTS.replace("exec >>", if_listed));
     folder.write("names", ".*");
-    let first = shard(&folder, 1, "--seeds 90 --shared all --wait 1ms");
+    let first = shard(&folder, 1, "--runs 90 --shared all --wait 1ms");
     assert_eq!(first.stderr.matches("continuing without late shards (2)").count(), 1, "{first}");
     let found = names_of_starts(&first);
     // With assertions of its own, the second shard would choose among both shards' by chance.
     folder.write("names", &Vec::from_iter(found.clone()).join("\n"));
-    assert!(names_of_starts(&shard(&folder, 2, "--seeds 90 --out alone")).is_empty());
-    assert!(!found.is_disjoint(&names_of_starts(&shard(&folder, 2, "--seeds 90 --shared all"))));
+    assert!(names_of_starts(&shard(&folder, 2, "--runs 90 --out alone")).is_empty());
+    assert!(!found.is_disjoint(&names_of_starts(&shard(&folder, 2, "--runs 90 --shared all"))));
     let merged = folder.run("run --merge all --wait 1h --format json").expect_code(0);
     assert_eq!(summary(&merged)["seeds"], 90);
 }
@@ -83,16 +83,16 @@ fn shards_in_step_learn_the_same_at_any_number_of_jobs_and_after_a_restart() {
         serde_json::from_str::<Value>(&record).expect("JSON")["searches"]["cluster"]["corpus"]
             .take()
     };
-    together("--seeds 54 --shared all/a --jobs 1");
-    together("--seeds 54 --shared all/b --jobs 3");
+    together("--runs 54 --shared all/a --jobs 1");
+    together("--runs 54 --shared all/b --jobs 3");
     assert!(corpus("all/a").is_object());
     assert_eq!(corpus("all/a"), corpus("all/b"));
 
     // A shard that is killed goes back to its last save, and pools the later rounds again.
-    together("--seeds 10 --shared all/c");
+    together("--runs 10 --shared all/c");
     folder.write("all/b/1/campaign.json", &folder.read("all/c/1/campaign.json"));
     assert!(
-        shard(&folder, 1, "--seeds 54 --shared all/b --continue").stderr.contains("after 5 runs")
+        shard(&folder, 1, "--runs 54 --shared all/b --continue").stderr.contains("after 5 runs")
     );
     assert_eq!(corpus("all/a"), corpus("all/b"));
 }
@@ -100,17 +100,17 @@ fn shards_in_step_learn_the_same_at_any_number_of_jobs_and_after_a_restart() {
 #[test]
 fn the_rounds_of_a_damaged_or_foreign_shard_are_left_out() {
     let folder = require!(folder());
-    shard(&folder, 2, "--seeds 16 --shared damaged");
+    shard(&folder, 2, "--runs 16 --shared damaged");
     folder.write("damaged/2/rounds/0-8.json", "{");
-    let run = shard(&folder, 1, "--seeds 50 --shared damaged --wait 1h");
+    let run = shard(&folder, 1, "--runs 50 --shared damaged --wait 1h");
     assert_eq!(run.stderr.matches("is not pooled: it is damaged").count(), 1, "{run}");
 
-    shard(&folder, 2, "--seeds 16 --shared foreign");
+    shard(&folder, 2, "--runs 16 --shared foreign");
     folder.write("cluster.toml", &NAMED_STARTS.replace("400ms", "500ms"));
-    let run = shard(&folder, 1, "--seeds 34 --shared foreign");
+    let run = shard(&folder, 1, "--runs 34 --shared foreign");
     assert!(run.stderr.contains("is not pooled: its shard has other files"), "{run}");
     let run =
-        folder.run(&shard_command(2, "--seeds 16 --shared foreign --continue")).expect_refusal();
+        folder.run(&shard_command(2, "--runs 16 --shared foreign --continue")).expect_refusal();
     assert!(run.stderr.contains("this shard began with other files or arguments"), "{run}");
 }
 
@@ -127,7 +127,7 @@ fn a_restart_gives_a_shard_no_more_time() {
 #[test]
 fn a_merge_of_tests_is_undecided_until_all_shards_have_passed() {
     let folder = require!(folder());
-    let test = |number| format!("test --from 1 --seeds 4 --shard {number}/2 --shared all -- true");
+    let test = |number| format!("test --from 1 --runs 4 --shard {number}/2 --shared all -- true");
     let merge = || folder.run("test --merge all --wait 1ms --junit all.xml");
     folder.run(&test(1)).expect_code(0);
     assert!(merge().expect_code(3).stdout.ends_with("undecided: no failure in 2 runs so far\n"));
@@ -144,7 +144,7 @@ fn a_merge_counts_the_findings_of_each_run_once_whichever_release_has_stored_the
     for number in [1, 2] {
         folder
             .run(&format!(
-                "test --from 1 --seeds 4 --shard {number}/2 --out out/{number} -- sh t.sh"
+                "test --from 1 --runs 4 --shard {number}/2 --out out/{number} -- sh t.sh"
             ))
             .expect_code(0);
     }
@@ -174,16 +174,16 @@ fn earlier_results_pass_only_in_their_launch_or_with_continue() {
     let folder = require!(folder());
     let test =
         |args: &str| folder.run(&format!("test --from 1 --shard 1/1 --shared all {args} -- true"));
-    test("--seeds 2 --launch a").expect_code(0);
-    test("--seeds 2 --launch a").expect_code(0);
+    test("--runs 2 --launch a").expect_code(0);
+    test("--runs 2 --launch a").expect_code(0);
     // A refusal must not turn the next attempt into a retry.
-    for args in ["--seeds 2", "--seeds 2 --launch b", "--seeds 2 --launch b"] {
+    for args in ["--runs 2", "--runs 2 --launch b", "--runs 2 --launch b"] {
         let run = test(args).expect_refusal();
         assert!(run.stderr.contains("this shard has earlier results"), "{run}");
     }
     let merged = folder.run("test --merge all").expect_code(2);
     assert!(!merged.stdout.contains("passed:"), "{merged}");
-    test("--seeds 2 --continue").expect_code(0);
+    test("--runs 2 --continue").expect_code(0);
     folder.run("test --merge all").expect_code(0);
 }
 
@@ -191,7 +191,7 @@ fn earlier_results_pass_only_in_their_launch_or_with_continue() {
 fn a_merge_waits_for_the_shards_of_its_own_launch() {
     let folder = require!(folder());
     let test =
-        |args: &str| folder.run(&format!("test --seeds 2 --shard 1/1 --shared all {args} -- true"));
+        |args: &str| folder.run(&format!("test --runs 2 --shard 1/1 --shared all {args} -- true"));
     let merge = || folder.run("test --merge all --launch b --wait 1ms");
     test("--from 1 --launch a").expect_code(0);
     let early = merge().expect_code(3);

@@ -59,7 +59,9 @@ fn number(line: &Value, field: &str) -> u64 {
 
 #[test]
 fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
-    let run = Workdir::new().run("sim smoke --seeds 20 --from 1 --jobs 2 --verbose").expect_code(0);
+    let run = Workdir::new()
+        .run("sim smoke --runs-per-scenario 20 --from 1 --jobs 2 --verbose")
+        .expect_code(0);
     // Every change of the core changes the rows of the tables.
     let (tables, summary) = run.stdout.rsplit_once("\n\n").expect("an empty line is between them");
     for part in [
@@ -74,7 +76,7 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
         assert!(tables.contains(part), "{part:?} in\n{tables}");
     }
     assert_snapshot!(outline([Run { stdout: summary.to_owned(), ..run }]), @"
-    $ quorate sim smoke --seeds 20 --from 1 --jobs 2 --verbose
+    $ quorate sim smoke --runs-per-scenario 20 --from 1 --jobs 2 --verbose
     ran          20 runs of smoke: [N] operations, [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     covered      [COVERAGE]
@@ -87,7 +89,7 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
 
 #[test]
 fn the_json_summary_has_the_fields_of_the_contract() {
-    let run = Workdir::new().run("sim smoke --seeds 10 --from 0x1 --format json");
+    let run = Workdir::new().run("sim smoke --runs-per-scenario 10 --from 0x1 --format json");
     let lines = run.expect_code(0).json_lines();
     let [line] = lines.as_slice() else { panic!("{lines:?} is one line") };
     assert_eq!(line["summary"], json!(true));
@@ -105,7 +107,7 @@ fn the_json_summary_has_the_fields_of_the_contract() {
 fn the_number_of_jobs_and_shards_do_not_change_what_is_run() {
     let workdir = Workdir::new();
     let summary = |more: &str| {
-        let args = format!("sim smoke --seeds 9 --from 7 --format json {more}");
+        let args = format!("sim smoke --runs-per-scenario 9 --from 7 --format json {more}");
         workdir.run(&args).expect_code(0).json_lines().remove(0)
     };
     let whole = summary("--jobs 1");
@@ -131,14 +133,14 @@ fn a_fresh_first_seed_is_printed_and_can_be_given_again() {
         let seed = run.stderr.lines().find_map(|line| line.strip_prefix("the first seed is "));
         seed.expect("it is printed").to_owned()
     };
-    let first = campaign("--seeds 1");
+    let first = campaign("--runs-per-scenario 1");
     let again = campaign(&format!("--seed {}", first_seed(&first)));
     let [first_lines, lines] = [&first, &again].map(Run::json_lines);
     assert_eq!(first_lines[0], lines[0], "the failure is the same");
     for field in ["events", "virtual_ns"] {
         assert_eq!(number(&first_lines[1], field), number(&lines[1], field), "{field}");
     }
-    assert_ne!(first_seed(&campaign("--seeds 1")), first_seed(&first));
+    assert_ne!(first_seed(&campaign("--runs-per-scenario 1")), first_seed(&first));
 }
 
 #[test]
@@ -169,7 +171,7 @@ fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
 #[test]
 fn failing_seeds_are_json_lines_before_the_summary() {
     let workdir = storm();
-    let run = workdir.run("sim storm.toml --from 1 --seeds 9 --format json");
+    let run = workdir.run("sim storm.toml --from 1 --runs-per-scenario 9 --format json");
     let lines = run.expect_code(1).json_lines();
     let (summary, failures) = lines.split_last().expect("there is a summary");
     assert_eq!((number(summary, "failures"), number(summary, "different")), (9, 1));
@@ -188,7 +190,7 @@ fn failing_seeds_are_json_lines_before_the_summary() {
 
 #[test]
 fn runs_that_fail_in_the_same_way_are_one_failure() {
-    let run = storm().run("sim storm.toml --from 1 --seeds 13 --max-failures 2");
+    let run = storm().run("sim storm.toml --from 1 --runs-per-scenario 13 --max-failures 2");
     assert_snapshot!(outline([run.expect_code(1)]));
 }
 

@@ -12,7 +12,7 @@ use crate::prerequisites::need_ptrace;
 use crate::shared_shards::NAMED_STARTS;
 use crate::sim_replay_and_shrink::storm;
 
-const CAMPAIGN: [&str; 7] = ["smoke", "storm.toml", "--from", "1", "--seeds", "7", "--no-shrink"];
+const CAMPAIGN: [&str; 7] = ["smoke", "storm.toml", "--from", "1", "--runs", "7", "--no-shrink"];
 
 fn example(name: &str) -> String {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/campaigns").join(name);
@@ -110,8 +110,8 @@ fn both_examples_take_run_and_test() {
     let manifest = read(Path::new(&example("kubernetes.yaml"))).replace("/results/", "results/");
     let [pod, merging_pod] = &scripts(&manifest)[..] else { panic!("two Jobs in {manifest}") };
     for (command, args, verdict) in [
-        ("run", "cluster.toml --from 1 --seeds 4", "no violation in 4 runs, starting at seed 1\n"),
-        ("test", "--from 1 --seeds 4 -- test a = a", "passed: no failure in 4 runs\n"),
+        ("run", "cluster.toml --from 1 --runs 4", "no violation in 4 runs, starting at seed 1\n"),
+        ("test", "--from 1 --runs 4 -- test a = a", "passed: no failure in 4 runs\n"),
     ] {
         let workdir = Workdir::with("cluster.toml", NAMED_STARTS);
         let args = Vec::from_iter(args.split(' '));

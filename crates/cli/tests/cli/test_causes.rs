@@ -35,7 +35,7 @@ pub(crate) fn assert_only_cause(failure: &Value, choice: &str, words: &str) {
 #[track_caller]
 pub(crate) fn assert_answer(folder: &Workdir, failure: &Value, answer: &str, code: i32) {
     let args =
-        format!("test --format json --no-shrink --seeds 60 --verify {}", text(failure, "out"));
+        format!("test --format json --no-shrink --runs 60 --verify {}", text(failure, "out"));
     let run = folder.run(&args).expect_code(code);
     assert_eq!(run.json_lines()[0]["answer"], answer, "{run}");
 }
@@ -50,7 +50,7 @@ fn check(folder: &Workdir, choice: &str, flags: &str, words: &str) {
     assert!(folder.read("all.xml").contains(&format!("cause    {spelt}: ")));
     assert!(folder.read(&format!("{out}/diagnosis.json")).contains(words));
     assert_same_run(folder.run(&format!("replay {out}")));
-    folder.run(&format!("test --from 1 --seeds 20 -- ./t {choice} sound")).expect_code(0);
+    folder.run(&format!("test --from 1 --runs 20 -- ./t {choice} sound")).expect_code(0);
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn late_timers_are_named_and_can_be_left_out() {
     let folder = require!(built());
     check(&folder, "late-timers", "--leave-out stalls,speed", "2.00 ms late");
     folder
-        .run("test --from 1 --seeds 20 --leave-out stalls,speed,late-timers -- ./t late-timers")
+        .run("test --from 1 --runs 20 --leave-out stalls,speed,late-timers -- ./t late-timers")
         .expect_code(0);
 }
 
@@ -71,9 +71,7 @@ fn late_timers_are_named_and_can_be_left_out() {
 fn short_reads_are_named_and_can_be_left_out() {
     let folder = require!(built());
     check(&folder, "short-reads", "", "only a part");
-    folder
-        .run("test --from 1 --seeds 20 --leave-out short-reads -- ./t short-reads")
-        .expect_code(0);
+    folder.run("test --from 1 --runs 20 --leave-out short-reads -- ./t short-reads").expect_code(0);
 }
 
 #[test]
@@ -121,14 +119,14 @@ fn a_longer_sleep_is_no_fix_but_waiting_with_a_timeout_is() {
     }
     compile(&folder, SOURCE);
     let verify = format!("test --verify {}", text(&failure, "out"));
-    folder.run(&format!("{verify} --seeds 1 -- ./t none")).expect_code(3);
+    folder.run(&format!("{verify} --runs 1 -- ./t none")).expect_code(3);
     folder.write(&format!("{}/diagnosis.json", text(&failure, "out")), "{");
     folder.run(&verify).expect_refusal();
 }
 
 fn verified(folder: &Workdir, failure: &Value, command: &str, code: i32) -> Value {
     let args =
-        format!("test --format json --no-shrink --seeds 25 --verify {}", text(failure, "out"));
+        format!("test --format json --no-shrink --runs 25 --verify {}", text(failure, "out"));
     folder.run(&format!("{args} {command}")).expect_code(code).json_lines().remove(0)
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn script(text: &str) -> Result<Workdir, NotRun> {
 /// The first failure of `quorate test` with these further arguments.
 #[track_caller]
 pub(crate) fn first_failure(folder: &Workdir, args: &str) -> Value {
-    let run = folder.run(&format!("test --format json --from 1 --seeds 1000 {args}"));
+    let run = folder.run(&format!("test --format json --from 1 --runs 1000 {args}"));
     run.expect_code(1).json_lines().remove(0)
 }
 
@@ -58,7 +58,7 @@ fn a_test_has_the_callers_folder_and_variables_and_changes_no_file() {
         rm test.sh
         sleep 1000 &"#;
     let folder = require!(script(checks));
-    let mut command = folder.command("test --seeds 3 --processors 4 -- sh test.sh {id}");
+    let mut command = folder.command("test --runs 3 --processors 4 -- sh test.sh {id}");
     command.env("HOME", folder.path()).env("GREETING", "hello").env_remove("OMP_NUM_THREADS");
     let run = finish(&mut command, "").expect_code(0);
     assert!(run.stdout.ends_with("passed: no failure in 3 runs\n"), "{run}");
@@ -88,7 +88,7 @@ fn a_flaky_test_is_named_with_its_rate_at_any_number_of_jobs_and_can_be_set_asid
     assert!((25..=75).contains(&percent), "{failure}");
     assert_eq!(first_failure(&folder, "--jobs 3 -- sh test.sh"), failure);
 
-    let mut command = folder.command("test --from 1 --seeds 20 --known-failure");
+    let mut command = folder.command("test --from 1 --runs 20 --known-failure");
     let run = finish(command.args(["coin <&>", "--", "sh", "test.sh"]), "").expect_code(0);
     assert!(run.stdout.contains("known    coin <&> failed in "), "{run}");
 }
@@ -97,7 +97,7 @@ fn a_flaky_test_is_named_with_its_rate_at_any_number_of_jobs_and_can_be_set_asid
 fn a_pass_says_no_new_failure_only_if_a_known_one_has_occurred() {
     let folder = require!(script(COIN));
     let last_line = || {
-        let mut command = folder.command("test --from 1 --seeds 8 --known-failure");
+        let mut command = folder.command("test --from 1 --runs 8 --known-failure");
         let run = finish(command.args(["coin <&>", "--", "sh", "test.sh"]), "").expect_code(0);
         run.stdout.lines().last().unwrap().to_owned()
     };
@@ -177,7 +177,7 @@ fn the_junit_file_has_each_test_and_tells_failures_from_errors() {
 #[test]
 fn a_campaign_resumes_with_its_own_command_only() {
     let folder = require!(script(COIN));
-    folder.run("test --from 1 --seeds 30 --no-shrink -- sh test.sh").expect_code(1);
+    folder.run("test --from 1 --runs 30 --no-shrink -- sh test.sh").expect_code(1);
     folder.run("test --resume out -- sh -e test.sh").expect_refusal();
     let run = folder.run("test --resume out --max-failures 2 -- sh test.sh").expect_code(1);
     assert!(run.stdout.contains("ran      30 runs of sh"), "{run}");

@@ -33,14 +33,14 @@ fn campaign(folder: &Workdir, args: &str) -> Command {
 
 #[track_caller]
 fn assert_passes(folder: &Workdir, args: &str) {
-    finish(&mut campaign(folder, &format!("--seeds 11 {args}")), "").expect_code(0);
+    finish(&mut campaign(folder, &format!("--runs 11 {args}")), "").expect_code(0);
 }
 
 /// The test fails for this cause, and its failure replays. Shrinking it afterwards spares the runs
 /// that measure its rate.
 #[track_caller]
 fn assert_cause(folder: &Workdir, test: &str, choice: &str, words: &str) {
-    assert_cause_of(folder, &format!("--seeds 300 -- ./tests {test}"), choice, words);
+    assert_cause_of(folder, &format!("--runs 300 -- ./tests {test}"), choice, words);
 }
 
 #[track_caller]
@@ -57,7 +57,7 @@ fn assert_cause_of(folder: &Workdir, args: &str, choice: &str, words: &str) {
 
 #[test]
 fn the_sound_twins_pass() {
-    finish(&mut campaign(&require!(program()), "--seeds 45 -- ./tests sound"), "").expect_code(0);
+    finish(&mut campaign(&require!(program()), "--runs 45 -- ./tests sound"), "").expect_code(0);
 }
 
 #[test]
@@ -71,8 +71,7 @@ fn the_last_days_of_a_month_are_named_and_can_be_left_out() {
 fn the_weekend_is_named_even_if_today_is_a_saturday() {
     let folder = require!(program());
     assert_cause(&folder, "weekend", "date", "fails on Saturdays and Sundays");
-    let run =
-        finish(&mut campaign(&folder, "--seeds 22 --today 2033-01-15 -- ./tests weekend"), "");
+    let run = finish(&mut campaign(&folder, "--runs 22 --today 2033-01-15 -- ./tests weekend"), "");
     assert!(run.stdout.contains("fails on Saturdays and Sundays"), "{run}");
 }
 
@@ -104,19 +103,19 @@ fn a_millisecond_a_second_and_a_day_begin_between_two_readings_in_a_row() {
 #[test]
 fn one_late_reading_among_a_thousand_is_found_in_a_few_runs() {
     let folder = require!(program());
-    let args = "--seeds 24 -- ./tests amid_a_log";
+    let args = "--runs 24 -- ./tests amid_a_log";
     assert_cause_of(&folder, args, "second_phase", "fails when a new millisecond begins");
 }
 
 #[test]
 fn a_lone_thread_stalls_between_two_readings() {
     let folder = require!(program());
-    assert_cause_of(&folder, "--seeds 24 -- ./tests fresh", "stall", "over 3");
+    assert_cause_of(&folder, "--runs 24 -- ./tests fresh", "stall", "over 3");
     assert_passes(&folder, "--margin 300ms -- ./tests fresh");
 
     require!(need_programs(&["/usr/bin/python3"]));
     folder.write("a.py", "from time import time\nassert -time() + time() < 0.3");
-    finish(&mut campaign(&folder, "--no-shrink --seeds 60 -- /usr/bin/python3 -I -S a.py"), "")
+    finish(&mut campaign(&folder, "--no-shrink --runs 60 -- /usr/bin/python3 -I -S a.py"), "")
         .expect_code(1);
 }
 
@@ -147,7 +146,7 @@ fn one_processor_is_named_and_the_users_number_stays() {
 #[test]
 fn computation_takes_time_on_a_slow_machine() {
     // A stall between its two readings would break it too.
-    let args = "--seeds 300 --leave-out stalls -- ./tests computation";
+    let args = "--runs 300 --leave-out stalls -- ./tests computation";
     assert_cause_of(&require!(program()), args, "speed", "an ordinary");
 }
 
@@ -165,7 +164,7 @@ fn a_bad_day_or_choice_is_refused() {
 fn the_real_day_is_printed_and_no_new_file_lies_in_the_future() {
     require!(need_ptrace());
     let folder = Workdir::with("test.sh", "[ $(date +%s) -ge $(stat -c %Y test.sh) ]");
-    let mut command = campaign(&folder, "--seeds 3 --leave-out date -- sh test.sh");
+    let mut command = campaign(&folder, "--runs 3 --leave-out date -- sh test.sh");
     let run = finish(command.env_remove("QUORATE_TODAY"), "").expect_code(0);
     assert!(run.stderr.contains("on another day, add --today 2"), "{run}");
 }
@@ -175,8 +174,8 @@ fn a_resumed_campaign_and_a_later_shard_keep_the_first_day() {
     require!(need_ptrace());
     let folder = Workdir::with("test.sh", "[ $(date -u +%Y) = 2040 ]");
     let run = |args: &str| folder.run(&format!("test {args} --leave-out date -- sh test.sh"));
-    run("--from 1 --seeds 2 --shared all --wait 1ms --shard 1/2 --today 2040-05-05").expect_code(0);
-    run("--from 1 --seeds 2 --shared all --wait 1ms --shard 2/2").expect_code(0);
+    run("--from 1 --runs 2 --shared all --wait 1ms --shard 1/2 --today 2040-05-05").expect_code(0);
+    run("--from 1 --runs 2 --shared all --wait 1ms --shard 2/2").expect_code(0);
     run("--resume all/2").expect_code(0);
     let refusal = run("--resume all/2 --today 2040-05-06").expect_refusal();
     assert!(refusal.stderr.contains("the campaign counts from 2040-05-05"), "{refusal}");
@@ -203,7 +202,7 @@ fn the_order_of_listings_is_named_if_only_a_branch_varies_it() {
     let file = "[faults]\n[nodes]\nready = 'up'\ncommand = 'echo up; sleep 0.5; \
         cd /tmp; mkdir d; cd d; touch a b c d e f; ls -U | sort -c && sleep 999'";
     let folder = Workdir::with("cluster.toml", file);
-    let run = folder.run("run cluster.toml --jobs 1 --from 3 --seeds 2").expect_code(1);
+    let run = folder.run("run cluster.toml --jobs 1 --from 3 --runs 2").expect_code(1);
     assert!(run.stdout.contains("listing_order: ") && !run.stdout.contains("file_tick"), "{run}");
 }
 
@@ -211,7 +210,7 @@ fn the_order_of_listings_is_named_if_only_a_branch_varies_it() {
 fn an_edited_margin_or_number_of_processors_is_refused() {
     require!(need_ptrace());
     let folder = Workdir::new();
-    let run = folder.run("test --from 1 --seeds 1 --format json --no-shrink -- false");
+    let run = folder.run("test --from 1 --runs 1 --format json --no-shrink -- false");
     let failure = run.expect_code(1).json_lines().remove(0);
     let stored = crate::common::read(&folder.join(text(&failure, "repro")));
     for (key, value) in [("margin_ns", i64::MAX), ("plain_processors", 4_000_000_000)] {

@@ -57,28 +57,28 @@ fn a_check_then_act_is_among_the_first_runs_from_any_seed() {
     for from in [1, 1000, 2000] {
         summary(
             &folder,
-            &format!("--no-shrink --from {from} --seeds 20 -- /usr/bin/python3 buy.py"),
+            &format!("--no-shrink --from {from} --runs 20 -- /usr/bin/python3 buy.py"),
             1,
         );
     }
     let sound =
-        summary(&folder, "--no-shrink --from 1 --seeds 20 -- /usr/bin/python3 buy.py locked", 0);
+        summary(&folder, "--no-shrink --from 1 --runs 20 -- /usr/bin/python3 buy.py locked", 0);
     assert!(sound["simple_schedules"]["tried"].as_u64() > Some(0), "{sound}");
 }
 
 #[test]
 fn a_pass_says_when_all_simple_schedules_are_tried() {
     let folder = require!(sleeper());
-    let run = folder.run("test --from 1 --seeds 150 -- ./sleeper").expect_code(0);
+    let run = folder.run("test --from 1 --runs 150 -- ./sleeper").expect_code(0);
     assert!(run.stdout.contains("\ntried    all ") && !run.stdout.contains("\nmargin"), "{run}");
 }
 
 #[test]
 fn a_sleep_fails_within_the_margin_and_is_only_listed_beyond_it() {
     let folder = require!(sleeper());
-    summary(&folder, "--no-shrink --from 1 --seeds 200 -- ./sleeper 500", 1);
-    summary(&folder, "--no-shrink --from 1 --seeds 200 --margin 5s -- ./sleeper 2000", 1);
-    let beyond = summary(&folder, "--no-shrink --from 1 --seeds 600 -- ./sleeper 2000", 0);
+    summary(&folder, "--no-shrink --from 1 --runs 200 -- ./sleeper 500", 1);
+    summary(&folder, "--no-shrink --from 1 --runs 200 --margin 5s -- ./sleeper 2000", 1);
+    let beyond = summary(&folder, "--no-shrink --from 1 --runs 600 -- ./sleeper 2000", 0);
     let millis = beyond["margins"][0]["stall_ns"].as_u64().expect("it has one") / 1_000_000;
     assert!((2000..2400).contains(&millis), "{beyond}");
 }

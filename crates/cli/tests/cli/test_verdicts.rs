@@ -14,10 +14,10 @@ const IS_SIMULATED: &str = "[ -d /quorate/data ]";
 #[test]
 fn a_pass_says_how_many_tests_ran_and_which_rate_it_rules_out() {
     let folder = require!(script(TWO_TESTS));
-    let run = folder.run("test --from 1 --seeds 10 -- sh test.sh").expect_code(0);
+    let run = folder.run("test --from 1 --runs 10 -- sh test.sh").expect_code(0);
     assert!(run.stdout.contains("work     2 tests ran\n"), "{run}");
     assert!(run.stdout.contains("excludes a failure in 25.9 % or more"), "{run}");
-    let summary = summary(&folder, "--from 1 --seeds 10 -- sh test.sh", 0);
+    let summary = summary(&folder, "--from 1 --runs 10 -- sh test.sh", 0);
     assert_eq!(summary["verdict"], "passed");
     assert_eq!(summary["tests"], 2);
     assert!(summary["varied"].as_array().unwrap().contains(&"random".into()), "{summary}");
@@ -28,7 +28,7 @@ fn a_pass_says_how_many_tests_ran_and_which_rate_it_rules_out() {
 #[test]
 fn only_what_has_had_an_effect_is_listed_as_varied() {
     let folder = require!(script(TWO_TESTS));
-    let varied = || summary(&folder, "--from 1 --seeds 30 -- sh test.sh", 0)["varied"].clone();
+    let varied = || summary(&folder, "--from 1 --runs 30 -- sh test.sh", 0)["varied"].clone();
     let idle = varied();
     folder.write("test.sh", "nproc; sleep 0.01");
     let busy = varied();
@@ -56,7 +56,7 @@ fn a_test_that_a_script_runs_again_has_failed() {
 /// The command passes with one warning, which has these words.
 #[track_caller]
 pub(crate) fn assert_warns(folder: &Workdir, command: &str, condition: &str, words: &str) {
-    let passed = summary(folder, &format!("--from 1 --seeds 2 -- {command}"), 0);
+    let passed = summary(folder, &format!("--from 1 --runs 2 -- {command}"), 0);
     let assurance = passed["assurance"].as_array().expect("a list");
     let warnings = Vec::from_iter(assurance.iter().filter(|it| it["standing"] != "shown"));
     let [warning] = warnings[..] else { panic!("{assurance:?}") };
@@ -97,7 +97,7 @@ fn an_uncaught_exception_of_a_thread_is_counted_and_named() {
 fn a_handful_of_runs_in_the_default_time_is_undecided() {
     let folder = require!(script(TWO_TESTS));
     for (runs, verdict, exit_code) in [(3, "undecided", 3), (10, "passed", 0)] {
-        summary(&folder, &format!("--from 1 --seeds {runs} --out {verdict} -- sh test.sh"), 0);
+        summary(&folder, &format!("--from 1 --runs {runs} --out {verdict} -- sh test.sh"), 0);
         // The record now says that these runs have taken the whole minute.
         let path = format!("{verdict}/campaign.json");
         let mut record: Value = serde_json::from_str(&folder.read(&path)).unwrap();
@@ -180,7 +180,7 @@ fn an_error_gets_a_warning_if_only_some_runs_print_it() {
     let toss = "$(od -An -N1 -tu1 /dev/urandom)";
     let always = format!("echo ERROR no seat {toss}");
     let folder = require!(script(&always));
-    let run = "test --from 1 --seeds 12 -- sh test.sh";
+    let run = "test --from 1 --runs 12 -- sh test.sh";
     let plain = folder.run(run).expect_code(0);
     assert!(!plain.stdout.contains("warning"), "{plain}");
     folder.write("test.sh", &format!("{always}; [ {toss} -lt 128 ] || echo Assertion failed: sum"));
@@ -206,6 +206,6 @@ fn a_test_gets_a_warning_if_it_skips_itself_in_only_some_runs() {
     let tests =
         format!("echo 'ok 1 - never # SKIP'; echo 'ok 2 - a'; echo \"ok 3 - coin$({skip})\"");
     let folder = require!(script(&tests));
-    let run = folder.run("test --from 1 --seeds 12 -- sh test.sh").expect_code(0);
+    let run = folder.run("test --from 1 --runs 12 -- sh test.sh").expect_code(0);
     assert!(run.stdout.contains("skipped what others have passed: coin\n"), "{run}");
 }

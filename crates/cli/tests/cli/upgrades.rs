@@ -36,7 +36,7 @@ const RUN: &str = "run compose.yaml --upgrade-to next.yaml --from 1 --jobs 1";
 fn a_failed_rollback_names_the_versions_and_is_shrunk_replayed_and_packed() {
     require!(need_ptrace());
     let folder = folder_upgrading_to("FORMAT: 2");
-    let passed = folder.run(&format!("{RUN} --seeds 3 --out forward")).expect_code(0);
+    let passed = folder.run(&format!("{RUN} --runs 3 --out forward")).expect_code(0);
     let lines = "upgrade      completed in 3 of 3 runs\n             strategy rolling: one node";
     assert!(passed.stdout.contains(lines), "{passed}");
 
@@ -55,7 +55,7 @@ fn a_failed_rollback_names_the_versions_and_is_shrunk_replayed_and_packed() {
 fn the_first_runs_try_each_rollback_without_faults_and_a_resumed_campaign_keeps_its_upgrade() {
     require!(need_ptrace());
     let folder = folder_upgrading_to("COLOR: blue");
-    let run = folder.run(&format!("{RUN} --rollback --seeds 3")).expect_code(0);
+    let run = folder.run(&format!("{RUN} --rollback --runs 3")).expect_code(0);
     let counts = "completed in 2 of 3 runs, given up half way in 1, rolled back in 2";
     assert!(run.stdout.contains(counts) && run.stdout.contains("took effect: none"), "{run}");
 
@@ -70,7 +70,7 @@ fn the_summary_and_the_report_name_the_strategy_and_a_stored_failure_keeps_it() 
     require!(need_ptrace());
     let folder = folder_upgrading_to("FORMAT: 2");
     folder.write("compose.yaml", &OLD.replace("replicas: 2", "replicas: 1"));
-    let json = folder.run(&format!("{RUN} --seeds 2 --out forward --format json")).expect_code(0);
+    let json = folder.run(&format!("{RUN} --runs 2 --out forward --format json")).expect_code(0);
     assert_eq!(json.json_lines().pop().unwrap()["upgrades"]["strategy"], "recreate");
 
     let failed = folder.run(&format!("{RUN} --rollback --max-failures 1")).expect_code(1);
@@ -92,8 +92,7 @@ fn the_summary_and_the_report_name_the_strategy_and_a_stored_failure_keeps_it() 
 fn a_campaign_does_not_pass_if_no_run_completes_the_upgrade() {
     require!(need_ptrace());
     let folder = folder_upgrading_to("FORMAT: 0");
-    let run =
-        folder.run(&format!("{RUN} --seeds 1 --known-failure *unknown*format")).expect_code(3);
+    let run = folder.run(&format!("{RUN} --runs 1 --known-failure *unknown*format")).expect_code(3);
     assert!(run.stdout.contains("completed in 0 of 1 run"), "{run}");
     assert!(run.stdout.contains("'the end of the upgrade' was never reached"), "{run}");
 }
@@ -117,7 +116,7 @@ fn a_panic_while_stopping_is_excused_only_if_all_services_stop_at_once() {
     let folder = folder_upgrading_to("COLOR: blue");
     folder.write("printed", "thread 'main' panicked at src/main.rs:9:5:\nno database\n");
     folder.write("app", "trap 'cat printed; exit 101' TERM; sleep infinity & wait");
-    let run = format!("{RUN} --seeds 1 --no-shrink");
+    let run = format!("{RUN} --runs 1 --no-shrink");
     let rolling = folder.run(&run).expect_code(1);
     assert!(rolling.stdout.contains("(Panicked)"), "{rolling}");
 

@@ -78,7 +78,7 @@ pub struct CampaignArgs {
     ///
     /// With 200 or more, a scenario that misses a required coverage point gets extra runs until it
     /// reaches that point, up to 2,000 runs.
-    #[arg(long = "runs", alias = "seeds", value_name = "N", value_parser = parse_count::<NonZeroU64>)]
+    #[arg(long = "runs", value_name = "N", value_parser = parse_count::<NonZeroU64>)]
     pub seeds: Option<NonZeroU64>,
     /// The number of runs that all scenarios share, by their weights. It is `--runs` in `sim`.
     #[arg(skip)]

@@ -74,13 +74,13 @@ pub struct CheckArgs {
     ///
     /// The time counts from when the history is read. Without this option each search may take a
     /// million steps, about a second, so that the verdict is the same on every machine.
-    #[arg(long = "for", alias = "timeout", value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) time_limit: Option<Duration>,
     /// How much memory the search of each history may use [default: 256MiB]
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub(crate) memory: Option<u64>,
     /// The format of the histories [default: recognized by their content]
-    #[arg(long, alias = "from", value_enum, value_name = "FORMAT")]
+    #[arg(long, value_enum, value_name = "FORMAT")]
     #[arg(help_heading = "If a history is not recognized")]
     pub(crate) input_format: Option<FormatName>,
     /// The workload of a Jepsen test [default: recognized by its operations]; register, kv and etcd

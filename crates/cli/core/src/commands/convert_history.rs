@@ -28,7 +28,7 @@ pub struct ConvertArgs {
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// The format of the history [default: recognized by its content]
-    #[arg(long, alias = "from", value_enum, value_name = "FORMAT")]
+    #[arg(long, value_enum, value_name = "FORMAT")]
     input_format: Option<FormatName>,
     /// The workload of a Jepsen test [default: recognized by its operations]
     #[arg(long, value_name = "MODEL", value_parser = workload_parser())]

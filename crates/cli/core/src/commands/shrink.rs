@@ -36,11 +36,11 @@ pub struct ShrinkArgs {
     #[arg(value_name = "REPRO")]
     pub repro: PathBuf,
     /// How many smaller schedules to try at most
-    #[arg(long, alias = "reruns", value_name = "N", default_value = "2000")]
+    #[arg(long, value_name = "N", default_value = "2000")]
     #[arg(value_parser = parse_count::<NonZeroU32>)]
     pub runs: NonZeroU32,
     /// Stop trying after this time
-    #[arg(long = "for", alias = "shrink-for", value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
     pub time_limit: Option<Duration>,
     /// The directory for the smaller schedule, its history and its trace
     #[arg(long, value_name = "DIR", default_value = "out/shrunk")]

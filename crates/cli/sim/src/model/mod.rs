@@ -113,7 +113,6 @@ pub struct ModelArgs {
     /// [default: a free port of this machine]
     #[arg(
         long,
-        alias = "explore",
         value_name = "ADDRESS",
         num_args = 0..=1,
         default_missing_value = "127.0.0.1:0",

@@ -94,7 +94,7 @@ pub(crate) struct CrashArgs {
     #[arg(long, help_heading = DEPTH)]
     interrupt_recovery: bool,
     /// Stop after this many runs [default: when each fault was tried at each point]
-    #[arg(long = "runs", alias = "seeds", value_name = "N", help_heading = DEPTH)]
+    #[arg(long = "runs", value_name = "N", help_heading = DEPTH)]
     #[arg(value_parser = parse_count::<NonZeroU64>)]
     seeds: Option<NonZeroU64>,
     #[command(flatten)]

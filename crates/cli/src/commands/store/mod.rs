@@ -60,11 +60,6 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Whether a flag of the command's own asks for JSON, as `--format json` does.
-    pub(crate) fn asks_for_json(&self) -> bool {
-        matches!(self, Command::Record(args) if args.json)
-    }
-
     pub(crate) fn run(&self, output: &Output) -> Result<Exit, Error> {
         match self {
             Command::Serve(_) | Command::OfSimulator(SimulatorCommand::Model(_))

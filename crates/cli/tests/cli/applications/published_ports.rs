@@ -55,7 +55,7 @@ x-quorate: {length: 10ms, settle: 0s, faults: {}, control: skip, check: 'bash pr
         "9000: 70 70 9001: 70 - 9002: - 71 9010: 70 - 9011: 71 - \
          9020: 71 71 9021: 71 71 9022: - - 70: - - 71 - 53\n",
     );
-    folder.run(&format!("{RUN} --seeds 1 --no-shrink")).expect_code(0);
+    folder.run(&format!("{RUN} --runs 1 --no-shrink")).expect_code(0);
 }
 
 #[test]
@@ -65,12 +65,12 @@ fn calls_to_localhost_meet_the_faults_of_requests_and_follow_an_upgrade() {
   write: curl localhost:8080/notes -d '{\"text\":\"{unique}\"}'
   read: curl localhost:8080/notes";
     let folder = notes("", "lost_answer: {count: 3}", requests);
-    let run = folder.run(&format!("{RUN} --seeds 2")).expect_code(0);
+    let run = folder.run(&format!("{RUN} --runs 2")).expect_code(0);
     assert_has(&run, &["lost_answer", "requests succeeded"]);
     assert!(!run.stdout.contains(" 0 unconfirmed"), "{run}");
 
     let next = folder.read("compose.yaml").replace("8080:80'", "8080:81'");
     folder.write("next.yaml", &next.replace("environment: {", "environment: {PORT: 81"));
-    let run = folder.run(&format!("{RUN} --seeds 1 --upgrade-to next.yaml --out upgrade"));
+    let run = folder.run(&format!("{RUN} --runs 1 --upgrade-to next.yaml --out upgrade"));
     assert_has(&run.expect_code(0), &["completed in 1 of 1 run"]);
 }

@@ -63,7 +63,7 @@ fn a_recording_gives_the_login_the_write_its_changes_and_the_reads() {
     ] {
         let folder = notes(&format!("LOGIN: 1, BUG: {bug}"), CRASH, "requests: {har: visit.har}");
         folder.write("visit.har", &recording());
-        let run = folder.run(&format!("{RUN} --seeds {seeds} --max-failures 1 --no-shrink"));
+        let run = folder.run(&format!("{RUN} --runs {seeds} --max-failures 1 --no-shrink"));
         assert_has(&run.expect_code(code), parts);
     }
 }
@@ -77,7 +77,7 @@ fn the_credentials_of_requests_are_not_saved_and_a_replay_reads_them_again() {
     let recording =
         recording().replace("sesame", "qzxjvk-sesame").replace(TOKEN, "qzxjvk0token0123");
     folder.write("visit.har", &recording);
-    let run = folder.run(&format!("{RUN} --seeds 3 --max-failures 1 --no-shrink")).expect_code(1);
+    let run = folder.run(&format!("{RUN} --runs 3 --max-failures 1 --no-shrink")).expect_code(1);
     assert_no_secret(&folder, &run);
     let failure = run.stdout.split_whitespace().find(|word| word.ends_with("/repro.toml"));
     assert_replays(&folder, failure.expect("the report names its file"), &[]);

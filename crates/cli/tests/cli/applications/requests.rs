@@ -38,7 +38,7 @@ fn a_sound_service_passes_with_logins_updates_and_deletions_and_the_pass_says_wh
     require!(need_ptrace());
     let faults = "power_loss: {count: 2, down: 100ms}, lost_answer: {count: 2}";
     let run = notes("LOGIN: 1", faults, &format!("{ALL_KINDS}\ncontrol: error"))
-        .run(&format!("{RUN} --seeds 3"))
+        .run(&format!("{RUN} --runs 3"))
         .expect_code(0);
     assert_has(
         &run,
@@ -56,7 +56,7 @@ fn a_lost_write_is_named_shrunk_replayed_and_packed() {
     require!(need_ptrace());
     let folder =
         notes("BUG: no-sync", "power_loss: {count: 3, down: 100ms}", &with_read("notes/notes"));
-    let run = folder.run(&format!("{RUN} --seeds 1")).expect_code(1);
+    let run = folder.run(&format!("{RUN} --runs 1")).expect_code(1);
     assert_has(
         &run,
         &[
@@ -70,7 +70,7 @@ fn a_lost_write_is_named_shrunk_replayed_and_packed() {
     assert_has(&folder.run("replay out/compose-1").expect_code(1), &["trace the same"]);
     folder.run("pack out/compose-1 --out run.tar.gz").expect_code(0);
     folder.run("replay run.tar.gz").expect_code(1);
-    let known = folder.run(&format!("{RUN} --seeds 1 --known-failure lost-write --out known"));
+    let known = folder.run(&format!("{RUN} --runs 1 --known-failure lost-write --out known"));
     assert!(!known.stdout.contains("failure 1"), "{known}");
 }
 
@@ -92,7 +92,7 @@ fn each_way_to_break_a_footprint_has_its_own_words() {
     ] {
         let run =
             notes(variables, "restart: {count: 1}", &format!("{requests}\nrecovery_timeout: 5s"))
-                .run(&format!("{RUN} --seeds 5 --max-failures 1 --no-shrink"));
+                .run(&format!("{RUN} --runs 5 --max-failures 1 --no-shrink"));
         assert_has(&run.expect_code(1), &parts);
     }
 }
@@ -102,7 +102,7 @@ fn an_id_that_only_the_list_shows_is_enough_for_a_change() {
     require!(need_ptrace());
     let requests = with_read("notes/notes") + "\n  delete: curl -X DELETE notes/notes/{id}";
     let run = notes("SILENT: 1, BUG: forget-del", CRASH, &requests)
-        .run(&format!("{RUN} --seeds 5 --max-failures 1 --no-shrink"));
+        .run(&format!("{RUN} --runs 5 --max-failures 1 --no-shrink"));
     assert_has(&run.expect_code(1), &["a confirmed deletion is lost", "should not show"]);
 }
 
@@ -112,7 +112,7 @@ fn an_ignored_field_counts_neither_in_the_reads_nor_in_the_answer_to_a_write() {
     let run = |more: &str| {
         let settings = format!("{}{more}\nrecovery_timeout: 5s", with_read("notes/notes"));
         notes("ROLES: 1", "restart: {count: 1}", &settings)
-            .run(&format!("{RUN} --seeds 1 --no-shrink"))
+            .run(&format!("{RUN} --runs 1 --no-shrink"))
     };
     assert_has(
         &run("").expect_code(4),
@@ -124,11 +124,10 @@ fn an_ignored_field_counts_neither_in_the_reads_nor_in_the_answer_to_a_write() {
 #[test]
 fn a_read_that_shows_one_page_is_an_error_and_no_lost_write() {
     require!(need_ptrace());
-    let run =
-        notes("PAGE_SIZE: 10", "", &with_read("notes/notes")).run(&format!("{RUN} --seeds 3"));
+    let run = notes("PAGE_SIZE: 10", "", &with_read("notes/notes")).run(&format!("{RUN} --runs 3"));
     assert_has(&run.expect_code(2), &["GET notes/notes shows only 10 entries", "{page}"]);
     let folder = notes("PAGE_SIZE: 10", "", &with_read("notes/notes?page={page}"));
-    folder.run(&format!("{RUN} --seeds 2")).expect_code(0);
+    folder.run(&format!("{RUN} --runs 2")).expect_code(0);
 }
 
 #[test]
@@ -150,11 +149,11 @@ fn requests_that_cannot_be_judged_never_pass() {
         ("", with_read("noets/notes"), "no service has the name noets"),
         ("", with_read("notes/notes/{slug}"), "has no value for {slug}"),
     ] {
-        let run = notes(variables, "", &requests).run(&format!("{RUN} --seeds 1"));
+        let run = notes(variables, "", &requests).run(&format!("{RUN} --runs 1"));
         assert_has(&run.expect_code(2), &[part]);
     }
     let idle = with_read("notes/notes; curl notes/other");
-    let run = notes("", "", &idle).run(&format!("{RUN} --seeds 1")).expect_code(0);
+    let run = notes("", "", &idle).run(&format!("{RUN} --runs 1")).expect_code(0);
     assert_has(&run, &["warning: GET notes/other is left out"]);
 }
 

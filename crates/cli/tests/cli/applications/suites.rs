@@ -32,10 +32,7 @@ fn tests_may_fail_under_the_faults_and_a_resumed_campaign_remembers_them() {
     let run = |args: &str| {
         crate::common::finish(folder.command(args).args(["--workload", "bash tests"]), "")
     };
-    assert_has(
-        &run(&format!("{RUN} --seeds 2")).expect_code(0),
-        &["expected errors: GET /missing"],
-    );
+    assert_has(&run(&format!("{RUN} --runs 2")).expect_code(0), &["expected errors: GET /missing"]);
     folder.run("run --resume out").expect_code(0);
     folder.run("run --resume out --workload true").expect_refusal();
     run("replay compose.yaml --seed 1 --out one").expect_code(0);
@@ -47,7 +44,7 @@ fn tests_that_fail_after_the_faults_fail_the_run_which_is_replayed_and_packed() 
     require!(need_ptrace());
     let folder = notes("BUG: stuck", CRASH, "workload: [bash, tests]");
     add_tests(&folder, NOTHING_IS_STUCK);
-    let run = folder.run(&format!("{RUN} --seeds 1 --no-shrink")).expect_code(1);
+    let run = folder.run(&format!("{RUN} --runs 1 --no-shrink")).expect_code(1);
     assert_has(&run, &["a note is stuck", "(WorkloadFailed)"]);
     assert_has(&folder.run("replay out/compose-1").expect_code(1), &["trace the same"]);
     folder.run("pack out/compose-1 --out run.tar.gz").expect_code(0);
@@ -69,7 +66,7 @@ fn a_server_error_that_the_tests_overlook_gets_a_warning() {
     require!(need_ptrace());
     let folder = notes("", "", "workload: bash tests");
     add_tests(&folder, "call 'GET /broken'");
-    let run = folder.run(&format!("{RUN} --seeds 1")).expect_code(0);
+    let run = folder.run(&format!("{RUN} --runs 1")).expect_code(0);
     assert_has(&run, &["warning: never succeeded: GET /broken"]);
 }
 
@@ -80,7 +77,7 @@ fn tests_find_what_an_upgrade_breaks() {
     add_tests(&folder, NOTHING_IS_STUCK);
     let next = folder.read("compose.yaml").replace("environment: {", "environment: {BUG: stuck");
     folder.write("next.yaml", &next);
-    let run = folder.run(&format!("{RUN} --seeds 1 --no-shrink --upgrade-to next.yaml"));
+    let run = folder.run(&format!("{RUN} --runs 1 --no-shrink --upgrade-to next.yaml"));
     assert_has(&run.expect_code(1), &["a note is stuck", "(WorkloadFailed)"]);
 }
 
@@ -93,9 +90,9 @@ fn tests_that_show_nothing_about_the_faults_never_pass() {
         ("[[ $answer != *},{* ]] || fail 'two notes'", "passes once, but fails when it runs again"),
     ] {
         add_tests(&folder, after);
-        assert_has(&folder.run(&format!("{RUN} --seeds 1")).expect_code(2), &[part]);
+        assert_has(&folder.run(&format!("{RUN} --runs 1")).expect_code(2), &[part]);
     }
-    let run = folder.run(&format!("{RUN} --seeds 1 --workload true --out idle"));
+    let run = folder.run(&format!("{RUN} --runs 1 --workload true --out idle"));
     assert_has(&run.expect_code(3), &["the workload sent the nodes no request"]);
     folder.write("cluster.toml", "[nodes]\ncommand = 'sleep 1'");
     assert_has(&folder.run("run cluster.toml --workload true").expect_refusal(), &["[clients]"]);

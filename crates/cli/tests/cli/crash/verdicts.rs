@@ -50,7 +50,7 @@ fn a_command_that_changes_no_file_does_not_pass() {
 #[test]
 fn a_sweep_that_was_cut_short_passes_only_once_it_is_resumed() {
     let folder = require!(project(ATOMIC));
-    for limit in ["--seeds=2", "--for=1ns"] {
+    for limit in ["--runs=2", "--for=1ns"] {
         let summary = results(&folder, &["--faults", "kill", limit], 3).summary;
         assert_eq!(summary["verdict"], "undecided");
         assert_eq!(summary["complete"], false);
@@ -137,7 +137,7 @@ fn a_command_that_changes_a_file_and_exits_with_1_can_fail_but_not_pass() {
 
 #[test]
 fn a_sweep_that_seeds_has_ended_resumes_to_its_end() {
-    for limit in ["--seeds=1", "--seeds=2"] {
+    for limit in ["--runs=1", "--runs=2"] {
         let folder = require!(project(ATOMIC));
         let run = crash(&folder, &["--faults", "kill", limit]).expect_code(3);
         assert!(run.stdout.contains("to continue: quorate crash --resume"), "{run}");

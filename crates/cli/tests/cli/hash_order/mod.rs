@@ -40,5 +40,5 @@ fn the_deciding_iteration_is_named_among_many() {
 
 #[test]
 fn a_program_that_relies_only_on_promises_passes() {
-    require!(compiled()).run(&format!("test --from 1 --seeds 8 {JAVA}")).expect_code(0);
+    require!(compiled()).run(&format!("test --from 1 --runs 8 {JAVA}")).expect_code(0);
 }

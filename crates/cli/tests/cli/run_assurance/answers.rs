@@ -7,7 +7,7 @@ use super::{add_http_scripts, assert_claim, assurance};
 use crate::common::Workdir;
 use crate::run_programs::folder_with;
 
-const RUN: &str = "run cluster.toml --from 1 --seeds 1 --format json";
+const RUN: &str = "run cluster.toml --from 1 --runs 1 --format json";
 
 /// A path ends in the status that it gets. Each second request for `/flaky` fails.
 const SHELF: &str = r#"
@@ -68,7 +68,7 @@ fn the_counts_are_the_same_with_any_jobs_and_add_up_over_shards() {
         let run = folder.run(&format!("run {args} --format json")).expect_code(0);
         [assurance(&run, "work"), assurance(&run, "judged")].concat()
     };
-    let campaign = "cluster.toml --from 1 --seeds 4";
+    let campaign = "cluster.toml --from 1 --runs 4";
     let whole = counts(&format!("{campaign} --jobs 1"));
     assert_eq!(whole[0], "shown: 4 of the workload's 8 requests succeeded");
     assert_eq!(counts(&format!("{campaign} --jobs 2")), whole);
@@ -109,7 +109,7 @@ fn an_upgrade_may_not_break_a_request_but_may_restart_what_it_needs() {
     let sound = folder.run(RUN).expect_code(0);
     assert_claim(&sound, "judged", "shown: expected errors: GET /cart (a client → front) got 502");
 
-    let run = "run cluster.toml --from 1 --seeds 1 --no-shrink";
+    let run = "run cluster.toml --from 1 --runs 1 --no-shrink";
     for (status, headline) in [
         ("500", "back has answered `GET /stock` with 500, which succeeded before the upgrade"),
         ("404", "front has answered `GET /cart` with 502, which succeeded before the upgrade"),

@@ -10,7 +10,7 @@ use crate::run_programs::folder_with;
 use crate::transcript::outline;
 
 const MISSED: &str = "caveat: the check noticed nothing";
-const RUN: &str = "run cluster.toml --from 1 --seeds 1 --format json";
+const RUN: &str = "run cluster.toml --from 1 --runs 1 --format json";
 
 /// `/put/NAME` makes a file, and `/has/NAME` looks for it. It does not start without its folder.
 const NOTES: &str = r#"
@@ -58,7 +58,7 @@ fn a_check_that_cannot_fail_gets_a_warning_that_a_setting_turns_into_an_error_or
     ];
     let runs = runs.map(|(check, settings, code)| {
         folder.write("cluster.toml", &checked_by(check, settings));
-        folder.run("run cluster.toml --from 1 --seeds 1").expect_code(code)
+        folder.run("run cluster.toml --from 1 --runs 1").expect_code(code)
     });
     assert_snapshot!(outline(runs));
 }
@@ -67,8 +67,8 @@ fn a_check_that_cannot_fail_gets_a_warning_that_a_setting_turns_into_an_error_or
 fn the_control_is_no_run_and_survives_shards_merges_and_resuming() {
     let folder = require!(folder(&checked_by("true", "control = 'error'")));
     for (args, runs) in [
-        ("cluster.toml --from 1 --seeds 4 --shard 1/2 --out a", 2),
-        ("cluster.toml --from 1 --seeds 4 --shard 2/2 --out b", 2),
+        ("cluster.toml --from 1 --runs 4 --shard 1/2 --out a", 2),
+        ("cluster.toml --from 1 --runs 4 --shard 2/2 --out b", 2),
         ("--resume a", 2),
         ("--merge a b", 4),
     ] {
@@ -83,7 +83,7 @@ fn the_control_is_no_run_and_survives_shards_merges_and_resuming() {
 #[test]
 fn the_summary_has_the_time_of_the_control_but_a_time_limit_does_not_count_it() {
     let folder = require!(folder(&checked_by(HAS, "")));
-    let run = folder.run("run cluster.toml --from 1 --seeds 2 --format json").expect_code(0);
+    let run = folder.run("run cluster.toml --from 1 --runs 2 --format json").expect_code(0);
     let shown_ns = run.json_lines().pop().unwrap()["wall_ns"].as_u64().unwrap();
     let record: Value = serde_json::from_str(&folder.read("out/campaign.json")).unwrap();
     let counted_ns = record["report"]["wall_ns"].as_u64().unwrap();
@@ -173,7 +173,7 @@ fn services_get_new_volumes_and_their_jobs_run_again() {
              x-quorate: {{length: 1s, faults: {{}}, check: '{check}', clients: {{count: 1, command: {PUT}}}}}"
         )
     };
-    let run = "run compose.yaml --from 1 --seeds 1 --format json";
+    let run = "run compose.yaml --from 1 --runs 1 --format json";
     folder.write("compose.yaml", &compose(&HAS.replace('$', "$$")));
     let noticed = "shown: with the nodes' data destroyed, a run fails (CheckFailed)";
     assert_claim(&folder.run(run).expect_code(0), "control", noticed);

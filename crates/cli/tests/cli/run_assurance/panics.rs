@@ -10,7 +10,7 @@ use crate::common::finish;
 use crate::run_programs::folder_with;
 use crate::transcript::outline;
 
-const RUN: &str = "run cluster.toml --from 1 --seeds 1 --no-shrink";
+const RUN: &str = "run cluster.toml --from 1 --runs 1 --no-shrink";
 
 /// Its flusher panics if a write fails, or at the record that the second argument names. With `exit`
 /// the process then ends too.
@@ -112,7 +112,7 @@ fn the_exceptions_of_other_languages_are_named_and_can_be_set_aside() {
          ERROR a request has failed\n"
     );
     folder.write("printed", &printed);
-    let run = "run cluster.toml --from 1 --seeds 2";
+    let run = "run cluster.toml --from 1 --runs 2";
     let verbose = folder.run(&format!("{run} --verbose --format json")).expect_code(0);
     assert_snapshot!(assurance(&verbose, "judged").concat().replace("; ", "\n"));
     let known = "--known-failure Overdrawn* --known-failure *nil*map";
@@ -134,7 +134,7 @@ fn a_restart_policy_excuses_only_the_panic_of_a_start() {
             "services: {app: {command: sh app, restart: always, volumes: [/tmp], x-quorate: {ready: up}}}\n\
              x-quorate: {length: 2s, faults: {}}",
         );
-        folder.run("run compose.yaml --from 1 --seeds 1 --no-shrink --format json")
+        folder.run("run compose.yaml --from 1 --runs 1 --no-shrink --format json")
     };
     assert_claim(&run("true").expect_code(0), "judged", "caveat");
     assert_eq!(run("echo up; sleep 1").expect_code(1).json_lines()[0]["violation"], "Panicked");
@@ -150,7 +150,7 @@ fn a_pass_warns_of_services_that_were_restarted_or_show_no_health() {
          mailer: {command: sleep 999}\n\
          x-quorate: {length: 2s, faults: {}}",
     );
-    let run = folder.run("run compose.yaml --from 1 --seeds 1 --format json").expect_code(0);
+    let run = folder.run("run compose.yaml --from 1 --runs 1 --format json").expect_code(0);
     assert_eq!(
         assurance(&run, "judged"),
         [

@@ -35,7 +35,7 @@ fn cause(folder: &Workdir, case: &str, choice: &str) -> String {
 #[track_caller]
 fn assert_passes(folder: &Workdir, case: &str) {
     folder
-        .run(&format!("test --jobs 1 --from 1 --seeds 30 --out {case} -- ./cases {case}"))
+        .run(&format!("test --jobs 1 --from 1 --runs 30 --out {case} -- ./cases {case}"))
         .expect_code(0);
 }
 

@@ -37,7 +37,7 @@ func TestPrompt(t *testing.T) {
 #[ignore = "it is slow"]
 fn two_assertions_are_two_failures_even_after_their_lines_have_moved() {
     let folder = require!(project(&["go"], &[GO_MODULE, ("m_test.go", GO_TESTS)]));
-    let campaign = "test --from 1 --seeds 60 --max-failures 2";
+    let campaign = "test --from 1 --runs 60 --max-failures 2";
     let command = "-- go test -run TestTwice";
     let run = folder.run(&format!("{campaign} {command}")).expect_code(1);
     for row in ["TestTwice @ m_test.go:7   random", "TestTwice @ m_test.go:10  random"] {

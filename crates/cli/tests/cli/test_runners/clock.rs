@@ -33,7 +33,7 @@ fn go_java_and_node_have_the_zone_of_glibc() {
     let mut build = std::process::Command::new("sh");
     build.args(["-c", "go build zone.go && javac Zone.java"]).current_dir(folder.path());
     finish(&mut build, "").expect_code(0);
-    let mut command = folder.command("test --from 11 --seeds 200 --no-shrink -- sh test.sh");
+    let mut command = folder.command("test --from 11 --runs 200 --no-shrink -- sh test.sh");
     let run = finish(command.env_remove("TZ"), "").expect_code(1);
     assert!(run.stdout.contains("offsets 345 345 345"), "{run}");
 }
@@ -47,5 +47,5 @@ fn a_second_begins_within_a_test_of_pytest() {
     let failure = first_failure(&folder, "-- pytest -k flaky");
     assert!(text(&failure["causes"][0], "text").contains("a new second begins"), "{failure}");
     assert_same_run(folder.run(&format!("replay {}", text(&failure, "repro"))));
-    folder.run("test --from 1 --seeds 20 -- pytest -k sound").expect_code(0);
+    folder.run("test --from 1 --runs 20 -- pytest -k sound").expect_code(0);
 }

@@ -109,7 +109,7 @@ fn a_panic_of_a_thread_gets_a_warning_unless_its_test_should_panic() {
 fn in_go_a_tight_timeout_is_called_one_and_a_hang_shows_its_goroutine() {
     let files = [("go.mod", "module waits\ngo 1.19"), ("waits_test.go", GO_TESTS)];
     let folder = require!(project(&["go"], &files));
-    folder.run("test --from 1 --seeds 30 -- go test -run TestPatient").expect_code(0);
+    folder.run("test --from 1 --runs 30 -- go test -run TestPatient").expect_code(0);
 
     let late = first_failure(&folder, "-- go test -run TestImpatient");
     assert_eq!(text(&late, "message"), "TestImpatient fails: waits_test.go:9: no answer");
@@ -143,9 +143,9 @@ fn npm_builds_once_and_natively_and_only_its_test_is_simulated() {
     }}"#;
     let folder = require!(project(&["npm"], &[("package.json", package)]));
     write_program(&folder, "tsc", "echo built >> log");
-    folder.run("test --seeds 3 -- npm test --offline -- shop").expect_code(0);
+    folder.run("test --runs 3 -- npm test --offline -- shop").expect_code(0);
     assert_eq!(folder.read("log"), "built\n");
-    folder.run("test --seeds 3 --no-shrink -- npm test --offline -- other").expect_code(1);
+    folder.run("test --runs 3 --no-shrink -- npm test --offline -- other").expect_code(1);
 }
 
 /// The campaign finds the race for the last seat, names the test as its runner does, and replays.

@@ -69,7 +69,7 @@ fn check_order(command: &str, prefix: &str) {
 
     folder.write(CART_FILE, &format!("{CART_TESTS}\n{CART_FIX}"));
     folder.write(WATCHFUL_FILE, WATCHFUL_TESTS);
-    let twin = format!("test --from 1 --seeds 6 --env NODE_OPTIONS=--no-warnings -- {command}");
+    let twin = format!("test --from 1 --runs 6 --env NODE_OPTIONS=--no-warnings -- {command}");
     let passed = folder.run(&twin).expect_code(0);
     assert!(passed.stdout.contains("test_order"), "{passed}");
 }
@@ -96,7 +96,7 @@ describe("steps", OPTIONS, () => {
     let folder = require!(project(&["vitest"], &[PACKAGE]));
     folder.write("tight.test.js", &steps.replace("OPTIONS", "{sequential:true}"));
     folder.write("quoted.test.js", &steps.replace("OPTIONS", r#"{ "sequential": true }"#));
-    let passed = folder.run(&format!("test --from 1 --seeds 6 -- {VITEST}")).expect_code(0);
+    let passed = folder.run(&format!("test --from 1 --runs 6 -- {VITEST}")).expect_code(0);
     assert!(passed.stdout.contains("test_order"), "{passed}");
 }
 
@@ -207,7 +207,7 @@ fn jest_ends_although_a_test_leaves_a_server_for_its_worker_to_end() {
         "it('fakes', () => { jest.useFakeTimers(); expect(jest.getTimerCount()).toBe(0); });";
     let folder =
         require!(project(&["jest"], &[PACKAGE, ("a.test.js", leak), ("b.test.js", timers)]));
-    folder.run("test --from 1 --seeds 4 --leave-out processors -- jest").expect_code(0);
+    folder.run("test --from 1 --runs 4 --leave-out processors -- jest").expect_code(0);
 }
 
 #[test]

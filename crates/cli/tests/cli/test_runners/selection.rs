@@ -73,7 +73,7 @@ fn edit(folder: &Workdir, file: &str, old: &str, new: &str) {
 }
 
 fn chosen(folder: &Workdir, args: &str) -> Value {
-    summary(folder, &format!("--from 1 --seeds 1 {args}"), 0)["chosen"].take()
+    summary(folder, &format!("--from 1 --runs 1 {args}"), 0)["chosen"].take()
 }
 
 fn report(classname: &str, name: &str, element: &str) -> String {
@@ -132,7 +132,7 @@ fn a_changed_test_in_another_language_runs_the_whole_command() {
     let files = [("cart_test.sh", "exit 0"), ("notes.txt", "old")];
     let folder = require!(project(&["git"], &files));
     begin_change(&folder);
-    let args = "--from 1 --seeds 1 --no-shrink --changed base -- sh cart_test.sh";
+    let args = "--from 1 --runs 1 --no-shrink --changed base -- sh cart_test.sh";
     folder.write("notes.txt", "new");
     assert_eq!(summary(&folder, args, 0)["verdict"], "nothing-to-test");
     folder.write("cart_test.sh", "echo broken; exit 1");
@@ -146,7 +146,7 @@ fn a_baseline_excuses_an_old_flake_but_no_test_that_never_passes() {
     edit(&folder, "shop_test.go", "\"lost\"", "\"no luck\"");
     let old = first_failure(&folder, "--changed base --no-shrink --junit main.xml -- go test");
     assert_eq!(text(&old, "test"), "TestLottery");
-    let args = "--from 1 --seeds 12 --changed base --baseline main.xml -- go test";
+    let args = "--from 1 --runs 12 --changed base --baseline main.xml -- go test";
     assert!(summary(&folder, args, 0)["known_failures"]["TestLottery"].as_u64() > Some(0));
     edit(&folder, "shop_test.go", "Intn(2)", "Intn(1)");
     assert!(text(&summary(&folder, args, 3), "gap").contains("has never passed"));
@@ -218,10 +218,10 @@ fn a_large_suite_counts_its_first_runs_and_gives_most_others_to_tests_that_wait(
         String::from_iter(quiet)
     );
     let folder = require!(project(&["go"], &[GO_MODULE, ("shop_test.go", &tests)]));
-    let one = summary(&folder, "--from 1 --seeds 1 -- go test", 0);
+    let one = summary(&folder, "--from 1 --runs 1 -- go test", 0);
     assert_eq!(one["tests"], 201);
     let [single, several] = [1, 3].map(|jobs| {
-        folder.run(&format!("test --from 1 --seeds 12 --jobs {jobs} -- go test")).expect_code(0)
+        folder.run(&format!("test --from 1 --runs 12 --jobs {jobs} -- go test")).expect_code(0)
     });
     for claim in ["that use clocks, threads or sockets", "runs: those that had all tests"] {
         assert!(single.stdout.contains(claim), "{single}");
@@ -326,7 +326,7 @@ def test_sleep(): time.sleep(0.1)
 @pytest.mark.parametrize('number', range(40))
 def test_quiet(number): assert number >= 0";
     let folder = require!(project(&["pytest"], &[("test_all.py", tests)]));
-    let run = folder.run("test --from 1 --seeds 1 -- pytest").expect_code(0);
+    let run = folder.run("test --from 1 --runs 1 -- pytest").expect_code(0);
     assert!(run.stdout.contains("44 tests ran"), "{run}");
     assert!(run.stdout.contains("some of the 4 tests that use clocks"), "{run}");
 }

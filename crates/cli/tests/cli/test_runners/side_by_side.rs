@@ -44,7 +44,7 @@ fn assert_collision(folder: &Workdir, command: &str, resource: &str) -> String {
 
 #[track_caller]
 fn passes_side_by_side(folder: &Workdir, command: &str) -> bool {
-    let run = folder.run(&format!("test --from 1 --today 2027-01-02 --seeds 12 -- {command}"));
+    let run = folder.run(&format!("test --from 1 --today 2027-01-02 --runs 12 -- {command}"));
     run.expect_code(0).stdout.contains("side_by_side")
 }
 

@@ -81,7 +81,7 @@ fn assert_cause(failure: &Value, test: &str, cause: &str) {
 
 #[track_caller]
 fn assert_sound(folder: &Workdir, args: &str) {
-    folder.run(&format!("test --from 1 --seeds 16 --jobs 1 {args}")).expect_code(0);
+    folder.run(&format!("test --from 1 --runs 16 --jobs 1 {args}")).expect_code(0);
 }
 
 fn output_of(folder: &Workdir, failure: &Value) -> String {
@@ -186,5 +186,5 @@ fn pytest_renews_unseeded_generators_at_its_first_test() {
         at_import = states()\n\
         def test_renewed(): assert all(now != then for now, then in zip(states(), at_import))";
     let folder = require!(project(&["pytest"], &[("t.py", tests)]));
-    folder.run(&format!("test --from 1 --seeds 2 -- {PYTEST} t.py")).expect_code(0);
+    folder.run(&format!("test --from 1 --runs 2 -- {PYTEST} t.py")).expect_code(0);
 }

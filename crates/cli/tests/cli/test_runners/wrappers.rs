@@ -197,7 +197,7 @@ fn an_import_is_flaky_unless_it_never_succeeds() {
             format!("import os\nassert os.urandom(1)[0] < {limit}\ndef test_it() -> None: ...");
         folder.write("test_it.py", &test);
         let run = folder.run(
-            "test --format json --from 1 --today 2027-01-02 --seeds 200 --no-shrink -- pytest -q",
+            "test --format json --from 1 --today 2027-01-02 --runs 200 --no-shrink -- pytest -q",
         );
         assert_eq!(run.expect_code(exit_code).json_lines()[0]["verdict"], verdict);
     }

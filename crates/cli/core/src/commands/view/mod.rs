@@ -44,7 +44,7 @@ pub struct ViewArgs {
     #[arg(value_name = "FILE|DIR")]
     run: PathBuf,
     /// The format of the history [default: recognized by its content]
-    #[arg(long, alias = "from", value_enum, value_name = "FORMAT")]
+    #[arg(long, value_enum, value_name = "FORMAT")]
     #[arg(help_heading = "If a history is not recognized")]
     input_format: Option<FormatName>,
     /// The consistency level to check, as for 'quorate check'

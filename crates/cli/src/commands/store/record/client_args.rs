@@ -23,7 +23,7 @@ pub(crate) struct AccessArgs {
     #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',')]
     endpoints: Vec<Endpoint>,
     /// Give up on a request, and on its connection, after this time
-    #[arg(long, alias = "timeout", value_name = "DURATION", default_value = "2s")]
+    #[arg(long, value_name = "DURATION", default_value = "2s")]
     #[arg(value_parser = parse_duration)]
     request_timeout: Duration,
     /// The CA certificates that verify the members [default: the system's]

@@ -15,6 +15,8 @@ use quorate_record::{ClientProcess, Feature, run_client};
 use super::client_args::{AccessArgs, WorkloadArgs};
 
 #[derive(Debug, Args)]
+// The commands in stored plans have this spelling.
+#[command(mut_arg("request_timeout", |arg| arg.alias("timeout")))]
 pub(crate) struct EtcdClientArgs {
     /// The seed that all clients of the run share
     #[arg(long, value_name = "S", value_parser = parse_seed)]

@@ -38,7 +38,7 @@ Examples:
 #[command(after_help = EXAMPLES)]
 pub(crate) struct RecordArgs {
     /// How long the clients work
-    #[arg(long = "for", alias = "duration", value_name = "DURATION", default_value = "30s")]
+    #[arg(long = "for", value_name = "DURATION", default_value = "30s")]
     #[arg(value_parser = parse_duration)]
     duration: Duration,
     /// How many clients there are
@@ -60,9 +60,6 @@ pub(crate) struct RecordArgs {
     /// Where to write the history [default: a new file in out/]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// The same as --format json
-    #[arg(long, hide = true)]
-    pub(crate) json: bool,
     #[command(flatten)]
     access: AccessArgs,
     #[command(flatten)]

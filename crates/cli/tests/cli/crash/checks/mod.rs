@@ -153,7 +153,7 @@ fn an_error_shares_the_second_run_of_a_ctrl_c_that_cleans_up_alike() {
     assert_eq!(states(&["--faults", faults]), expected);
     assert_eq!(states(&["--faults", faults, "--jobs", "3"]), expected);
     // The next run is the full disk at `two`, in a process that has seen no Ctrl-C.
-    results(&folder, &["--faults", faults, "--seeds", "8"], 3);
+    results(&folder, &["--faults", faults, "--runs", "8"], 3);
     assert_eq!(states(&["--faults", faults, "--resume"]), expected);
 }
 

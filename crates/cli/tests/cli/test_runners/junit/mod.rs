@@ -24,7 +24,7 @@ fn gradle(tests: (&str, &str)) -> Result<Workdir, NotRun> {
 
 #[track_caller]
 fn assert_cause(folder: &Workdir, command: &str, test: &str, choice: &str, words: &str) {
-    let run = folder.run(&format!("{CAMPAIGN} --seeds 100 --format json -- {command}"));
+    let run = folder.run(&format!("{CAMPAIGN} --runs 100 --format json -- {command}"));
     let failure = run.expect_code(1).json_lines().remove(0);
     assert_eq!([text(&failure, "test"), text(&failure, "verdict")], [test, "flaky"], "{failure}");
     let [cause] = &failure["causes"].as_array().expect("a list")[..] else { panic!("{failure}") };
@@ -35,7 +35,7 @@ fn assert_cause(folder: &Workdir, command: &str, test: &str, choice: &str, words
 /// The command has to select the classes whose names begin with `Sound`, and `Labels.linked`.
 #[track_caller]
 fn assert_sound_tests_pass(folder: &Workdir, command: &str) {
-    let run = folder.run(&format!("{CAMPAIGN} --seeds 12 -- {command}")).expect_code(0);
+    let run = folder.run(&format!("{CAMPAIGN} --runs 12 -- {command}")).expect_code(0);
     assert!(run.stdout.contains(" 8 tests ran") && !run.stderr.contains(FALLBACK), "{run}");
 }
 
@@ -62,7 +62,7 @@ fn under_maven_a_test_of_junit_5_fails_after_another() {
 fn maven_is_simulated_if_it_runs_the_tests_in_its_own_jvm() {
     let folder = require!(maven(JUNIT_4));
     let command = "mvn test -DforkCount=0 -Dtest=*SoundSteps";
-    let run = folder.run(&format!("{CAMPAIGN} --seeds 3 -- {command}")).expect_code(0);
+    let run = folder.run(&format!("{CAMPAIGN} --runs 3 -- {command}")).expect_code(0);
     assert!(run.stderr.contains(FALLBACK) && run.stderr.contains("Maven's own JVM"), "{run}");
     let native_report = folder.read("target/surefire-reports/Tests4$SoundSteps.txt");
     assert!(native_report.contains("Tests run: 0,"), "{native_report}");

@@ -15,8 +15,6 @@ import tempfile
 from pathlib import Path
 
 SUMMARY = Path("docs/SUMMARY.md")
-# Each line has a page that is gone, a tab, and the page or the source file that has its contents.
-REDIRECTS = Path("docs/redirects.tsv")
 # The path of a relative link, without its anchor.
 LINK = re.compile(r"(?<=\]\()[^\s():#]+(?=[)#])")
 LIBRARY = re.compile(r"crates/(\w+)/src/lib\.rs")
@@ -29,8 +27,6 @@ def build(site: Path, rustdoc: Path | None) -> None:
     chapters = [Path(path) for path in LINK.findall(summary)]
     linked = {resolve(page, link) for page in chapters for link in LINK.findall(page.read_text())}
     linked = {path for path in linked if path.exists()}  # The link checker reports the others, with their page.
-    redirects = dict(line.split("\t") for line in REDIRECTS.read_text().splitlines())
-    linked |= {Path(target.partition("#")[0]) for target in redirects.values()}
     pages = {path for path in linked.union(files_in(Path("docs"))) if path.suffix == ".md"}
     if missing := pages - {SUMMARY, *chapters}:
         sys.exit(f"add these pages to {SUMMARY}: {', '.join(sorted(map(str, missing)))}")
@@ -43,9 +39,9 @@ def build(site: Path, rustdoc: Path | None) -> None:
         subprocess.run(["mdbook", "build", book, "--dest-dir", site.absolute()], check=True)
 
     # mdBook puts a copy of the first chapter here, where its relative links lead nowhere.
-    write_redirect(site, Path("index.md"), "docs/README.md")
-    for removed, target in redirects.items():
-        write_redirect(site, Path(removed), target)
+    # The link is for the link checker, and for browsers that do not follow.
+    refresh = '<!doctype html><meta http-equiv="refresh" content="0; url=docs/README.html">'
+    write(site / "index.html", f'{refresh}<a href="docs/README.html">The manual</a>')
     for path in linked.union(files_in(Path("docs/schemas"))) - pages:
         if path.is_dir():
             carry_folder(path, site)
@@ -79,16 +75,6 @@ def with_site_links(page: Path, rustdoc: Path | None) -> str:
         return os.path.relpath(address_of(target), page.parent)
 
     return LINK.sub(replace, page.read_text())
-
-
-def write_redirect(site: Path, page: Path, target: str) -> None:
-    """Also writes a link, for the link checker and for browsers that do not follow."""
-    if page.exists():
-        sys.exit(f"{page} exists, so remove it from {REDIRECTS}")
-    path, separator, anchor = target.partition("#")
-    url = os.path.relpath(address_of(Path(path)), page.parent) + separator + anchor
-    head = f'<!doctype html><meta http-equiv="refresh" content="0; url={url}">'
-    write(site / address_of(page), f'{head}<a href="{url}">This page has moved.</a>')
 
 
 def address_of(path: Path) -> Path:

@@ -3,6 +3,10 @@
 
 # The last release: 0.7.0.
 release=839594cf
+# The libraries keep the API of this commit: the release, or the last commit since then that has broken it on purpose.
+# Before you move it, run `.ci/run api`, and give each break that the manual shows an upgrade step in CHANGELOG.md.
+# shellcheck disable=SC2034 # .ci/api uses it.
+api_baseline=$release
 
 # The seed of the steps that run campaigns comes from the last commit of code, so a run can be repeated and each such
 # commit explores other schedules. `cargo test` has its own from the sources. QUORATE_SEED sets both.
@@ -25,6 +29,11 @@ build_optimised_program() {
     [ -n "${QUORATE:-}" ] || .ci/xtask program
     # shellcheck disable=SC2034 # The scripts use it.
     quorate=${QUORATE:-$PWD/target/canaries/release/quorate}
+}
+
+# Prints cargo's option for each library of the manual. They are bold in the map of the crates.
+library_options() {
+    grep '^|' crates/README.md | grep -oE '\*\*.[a-z]+.\*\*' | tr -cd 'a-z\n' | sed 's/^/--package=quorate-/'
 }
 
 # write_tutorial_files FOLDER

@@ -29,6 +29,7 @@ jobs:
           - { cache: canaries, steps: docker }
           - { cache: canaries, steps: fixed-examples etcd-meets-delays }
           - { cache: canaries, steps: programs antithesis postgres pages }
+          - { cache: api, steps: api }
           - { cache: peers, steps: peers }
     uses: ./.github/workflows/steps.yml
     with:

@@ -3,22 +3,29 @@
 use std::borrow::Cow;
 use std::io;
 
-/// The characters of Windows-1252 from 0x80 to 0x9f. Its others are those of Latin-1.
-const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+use encoding_rs::UTF_8;
 
-/// Decodes UTF-8, UTF-16 or UTF-32. A byte that is not UTF-8 is taken for Windows-1252.
-pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
-    let text = match bytes {
-        // Without a mark, the zeros of the first character show the encoding.
-        [0xff, 0xfe, 0, 0, ..] | [1..=0xff, 0, 0, 0, ..] => of_utf_32(bytes, u32::from_le_bytes),
-        [0, 0, 0xfe, 0xff, ..] | [0, 0, 0, 1..=0xff, ..] => of_utf_32(bytes, u32::from_be_bytes),
-        [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => of_utf_16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => of_utf_16(bytes, u16::from_be_bytes),
-        _ => Some(of_bytes(bytes)),
+/// Decodes UTF-8, or UTF-16 that has a byte-order mark.
+///
+/// # Errors
+/// If it is neither. The error has the cause and the remedy.
+pub fn decode(bytes: &[u8]) -> io::Result<Cow<'_, str>> {
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+    // The zeros within wide characters are valid in narrower encodings, but no text begins with one.
+    let cause = if text.chars().take(2).any(|character| character == '\0') {
+        "it looks like UTF-32, or like UTF-16 without a byte-order mark".to_owned()
+    } else if is_malformed {
+        let before = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+        format!("line {} is not valid {}", before.split('\n').count(), encoding.name())
+    } else {
+        return Ok(text);
     };
-    let reason = "it begins as UTF-16 or UTF-32 and does not go on so: save it as UTF-8";
-    let text = text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, reason))?;
-    Ok(normalized(&text).into_owned())
+    Err(io::Error::new(io::ErrorKind::InvalidData, format!("{cause}; save it as UTF-8")))
+}
+
+/// Like [`decode`], but replaces what is malformed.
+pub(crate) fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
+    UTF_8.decode(bytes).0
 }
 
 /// The text with line feeds, and without the marks that Windows and DOS put at its ends.
@@ -31,57 +38,51 @@ pub fn normalized(text: &str) -> Cow<'_, str> {
     }
 }
 
-fn of_utf_32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> Option<String> {
-    let (units, []) = bytes.as_chunks() else { return None };
-    units.iter().map(|bytes| char::from_u32(unit(*bytes))).collect()
-}
-
-fn of_utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (units, []) = bytes.as_chunks() else { return None };
-    char::decode_utf16(units.iter().copied().map(unit)).map(Result::ok).collect()
-}
-
-fn of_bytes(bytes: &[u8]) -> String {
-    let of_windows = |byte: &u8| {
-        let special = WINDOWS_1252.chars().nth(usize::from(byte.wrapping_sub(0x80)));
-        special.unwrap_or(char::from(*byte))
-    };
-    let mut text = String::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        text += chunk.valid();
-        text.extend(chunk.invalid().iter().map(of_windows));
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn utf_16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(to_bytes).collect()
+    }
+
+    fn utf_32(text: &str, to_bytes: fn(u32) -> [u8; 4]) -> Vec<u8> {
+        text.chars().map(u32::from).flat_map(to_bytes).collect()
+    }
 
     #[test]
     fn each_form_gives_the_same_text() {
         let clean = "# café, 5 € – Ÿ\na = '''\nb \\\n'''\n";
         for ending in ["\n", "\r\n", "\r", "\r\r\n"] {
-            for mark in ["", "\u{feff}"] {
-                let text = mark.to_owned() + &clean.replace('\n', ending);
-                let forms: [Vec<u8>; 5] = [
-                    text.clone().into(),
-                    text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-                    text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-                    text.chars().map(u32::from).flat_map(u32::to_le_bytes).collect(),
-                    text.chars().map(u32::from).flat_map(u32::to_be_bytes).collect(),
-                ];
-                for bytes in forms {
-                    assert_eq!(decode(&bytes).unwrap(), clean, "{bytes:?}");
-                }
+            let text = clean.replace('\n', ending);
+            let marked = format!("\u{feff}{text}\u{1a}");
+            let little = utf_16(&marked, u16::to_le_bytes);
+            let big = utf_16(&marked, u16::to_be_bytes);
+            for bytes in [text.as_bytes(), marked.as_bytes(), &little, &big] {
+                assert_eq!(normalized(&decode(bytes).unwrap()), clean, "{bytes:?}");
             }
         }
-        let windows = b"# caf\xe9, 5 \x80 \x96 \x9f\r\na = '''\r\nb \\\r\n'''\r\n\x1a";
-        assert_eq!(decode(windows).unwrap(), clean);
     }
 
     #[test]
-    fn half_a_character_of_utf_16_is_refused() {
-        assert!(decode(b"\xff\xfea\0b").unwrap_err().to_string().contains("save it as UTF-8"));
+    fn other_encodings_are_refused_with_cause_and_remedy() {
+        let wide = "it looks like UTF-32, or like UTF-16 without a byte-order mark";
+        for (bytes, cause) in [
+            (b"a = 1\r\n# caf\xe9\r\n".to_vec(), "line 2 is not valid UTF-8"),
+            (b"\xff\xfea\0b".to_vec(), "line 1 is not valid UTF-16LE"),
+            (utf_16("a = 1", u16::to_le_bytes), wide),
+            (utf_16("a = 1", u16::to_be_bytes), wide),
+            (utf_32("a = 1", u32::to_le_bytes), wide),
+            (utf_32("\u{feff}a = 1", u32::to_le_bytes), wide),
+            (utf_32("\u{feff}a = 1", u32::to_be_bytes), wide),
+        ] {
+            let error = decode(&bytes).unwrap_err();
+            assert_eq!(error.to_string(), format!("{cause}; save it as UTF-8"));
+        }
+    }
+
+    #[test]
+    fn a_lossy_reading_keeps_all_that_is_valid() {
+        assert_eq!(decode_lossy(b"# caf\xe9\nKEY=1"), "# caf\u{fffd}\nKEY=1");
     }
 }

@@ -12,12 +12,20 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use crate::secrets;
+use crate::{encoding, secrets};
 
-/// The text of a file, with line feeds and without a byte-order mark, whichever of the usual
-/// encodings and line endings an editor has saved it with.
+/// The text of a file in UTF-8 or UTF-16, with line feeds and without a byte-order mark.
 pub fn read(path: &Path) -> io::Result<String> {
-    crate::encoding::decode(&std::fs::read(path)?)
+    let bytes = std::fs::read(path)?;
+    Ok(encoding::normalized(&encoding::decode(&bytes)?).into_owned())
+}
+
+/// Like [`read`], for a file that we only quote or search. It may be in any encoding, and loses
+/// only the characters that are malformed.
+#[doc(hidden)]
+pub fn read_lossy(path: &Path) -> io::Result<String> {
+    let bytes = std::fs::read(path)?;
+    Ok(encoding::normalized(&encoding::decode_lossy(&bytes)).into_owned())
 }
 
 /// Writes a whole file without the known secrets, and creates the missing directories above it.

@@ -43,7 +43,7 @@ impl Stopwatch {
 #[must_use]
 pub fn process_time() -> Duration {
     const TICK_MS: u64 = 10;
-    let stat = files::read("/proc/self/stat".as_ref()).unwrap_or_default();
+    let stat = files::read_lossy("/proc/self/stat".as_ref()).unwrap_or_default();
     // The fields `cutime` and `cstime`, counted from the end of the program's name.
     let children = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(13).take(2);
     let ticks: u64 = children.filter_map(|ticks| ticks.parse::<u64>().ok()).sum();

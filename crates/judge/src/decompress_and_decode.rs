@@ -1,9 +1,10 @@
-//! Reads text that is compressed, or in another encoding than UTF-8. The first bytes decide which
+//! Reads text that is compressed, or in UTF-16. The first bytes decide which
 //! it is, not the file's name.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use flate2::bufread::MultiGzDecoder;
+use quorate_base::encoding;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
@@ -24,32 +25,24 @@ pub(crate) fn decode<'a>(
     let mut input = budget.limit(input);
     let mut head = Vec::new();
     input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
-    let utf_16 = |unit: fn([u8; 2]) -> u16, mark: usize| (unit, mark);
-    let (unit, mark) = match head[..] {
+    match head[..] {
         [0x1f, 0x8b, ..] => {
             let text = MultiGzDecoder::new(Cursor::new(head).chain(input));
-            return decode_boxed(text, budget);
+            decode_boxed(text, budget)
         }
         // The second is a skippable frame, with which pzstd begins.
         [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => {
             let input = Cursor::new(head).chain(input);
-            return decode_boxed(ZstdFrames { input, frame: FrameDecoder::new() }, budget);
+            decode_boxed(ZstdFrames { input, frame: FrameDecoder::new() }, budget)
         }
-        [0xef, 0xbb, 0xbf, ..] => return Ok(Box::new(Cursor::new(head.split_off(3)).chain(input))),
-        [0xff, 0xfe, ..] => utf_16(u16::from_le_bytes, 2),
-        [0xfe, 0xff, ..] => utf_16(u16::from_be_bytes, 2),
-        // Text that begins with two ASCII letters.
-        [1..=u8::MAX, 0, 1..=u8::MAX, 0] => utf_16(u16::from_le_bytes, 0),
-        [0, 1..=u8::MAX, 0, 1..=u8::MAX] => utf_16(u16::from_be_bytes, 0),
-        _ => return Ok(Box::new(Cursor::new(head).chain(input))),
-    };
-    let mut bytes = head.split_off(mark);
-    input.read_to_end(&mut bytes)?;
-    let (units, rest) = bytes.as_chunks::<2>();
-    let text: Result<String, _> = char::decode_utf16(units.iter().copied().map(unit)).collect();
-    match text {
-        Ok(text) if rest.is_empty() => Ok(Box::new(Cursor::new(text))),
-        _ => Err(io::Error::new(io::ErrorKind::InvalidData, "it begins as UTF-16, and is not")),
+        [0xef, 0xbb, 0xbf, ..] => Ok(Box::new(Cursor::new(head.split_off(3)).chain(input))),
+        // No text in UTF-8 begins so. Only that can be handed on without reading all of it first.
+        [0 | 0xfe | 0xff, ..] | [_, 0, ..] => {
+            let mut bytes = head;
+            input.read_to_end(&mut bytes)?;
+            Ok(Box::new(Cursor::new(encoding::decode(&bytes)?.into_owned())))
+        }
+        _ => Ok(Box::new(Cursor::new(head).chain(input))),
     }
 }
 
@@ -124,8 +117,6 @@ mod tests {
             marked,
             [&b"\xff\xfe"[..], &little].concat(),
             [&b"\xfe\xff"[..], &big].concat(),
-            little.clone(),
-            big,
             [gzip.clone(), gzip].concat().into_iter().take(usize::MAX).collect(),
             zstd.clone(),
         ] {
@@ -135,6 +126,10 @@ mod tests {
         let joined = [&zstd[..], b"\x50\x2a\x4d\x18\x01\0\0\0x", &zstd].concat();
         assert_eq!(decoded(&joined).expect("it is text"), text.repeat(2), "each frame is read");
         assert_eq!(decoded(b"").expect("nothing is text"), "");
-        assert!(decoded(&little[..little.len() - 1]).is_err(), "half a letter is none");
+        let cut = [&b"\xff\xfe"[..], &little[..little.len() - 1]].concat();
+        let utf_32 = b"\xff\xfe\0\0{\0\0\0".to_vec();
+        for bytes in [cut, utf_32, little, big] {
+            assert!(decoded(&bytes).unwrap_err().to_string().ends_with("save it as UTF-8"));
+        }
     }
 }

@@ -273,7 +273,7 @@ mod tests {
         let mut own = Vec::new();
         History::read_any(edn.as_bytes(), None, "").unwrap().write(&mut own).unwrap();
         let zstd = compress_to_vec(edn.as_bytes(), CompressionLevel::Fastest);
-        let utf_16 = edn.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let utf_16 = format!("\u{feff}{edn}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         for text in [edn.into_bytes(), own, zstd, utf_16] {
             let read = |budget, remarks: &mut _| {
                 input::read_from("a", &text[..], None, None, budget, remarks)

@@ -19,7 +19,7 @@ impl Excerpt {
     /// Reads the line from the file; `None` if there is no such line, or no file, as for a built-in
     /// scenario.
     pub(crate) fn of(place: &Location) -> Option<Self> {
-        let text = files::read(Path::new(&place.file)).ok()?;
+        let text = files::read_lossy(Path::new(&place.file)).ok()?;
         let text = text.lines().nth(place.line.checked_sub(1)?)?.to_owned();
         Some(Self { line: place.line, column: place.column, text })
     }

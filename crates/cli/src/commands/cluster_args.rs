@@ -182,5 +182,5 @@ pub(crate) fn read_cluster(path: &Path, output: &Output) -> Result<Cluster, Erro
 /// Whether a file describes a cluster rather than a scenario.
 pub(crate) fn is_cluster_file(path: &Path) -> bool {
     ComposeFiles::is_meant_by(path)
-        || files::read(path).is_ok_and(|text| Cluster::is_meant_by(&text))
+        || files::read_lossy(path).is_ok_and(|text| Cluster::is_meant_by(&text))
 }

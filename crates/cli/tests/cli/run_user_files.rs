@@ -53,7 +53,7 @@ fn each_form_of_a_cluster_file_gives_the_same_run() {
     let windows = CLUSTER.replace('\n', "\r\n");
     let marked = format!("\u{feff}{windows}");
     let forms: [Vec<u8>; 4] = [
-        windows.chars().map(|it| it as u8).collect(),
+        windows.clone().into(),
         marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         marked.into(),
         CLUSTER.replace('\n', "\r").into(),
@@ -62,6 +62,11 @@ fn each_form_of_a_cluster_file_gives_the_same_run() {
         fs::write(folder.join("cluster.toml"), &form).expect("it is written");
         assert_eq!(hash(), clean, "{form:?}");
     }
+
+    let in_windows_1252 = Vec::from_iter(windows.chars().map(|it| it as u8));
+    fs::write(folder.join("cluster.toml"), in_windows_1252).expect("it is written");
+    let refused = folder.run(ONE_SEED).expect_code(2);
+    assert!(refused.stderr.contains("line 1 is not valid UTF-8; save it as UTF-8"), "{refused}");
 }
 
 #[test]

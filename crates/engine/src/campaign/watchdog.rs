@@ -107,7 +107,7 @@ impl Helper {
     }
 
     fn processor_time(&self) -> Option<Duration> {
-        let stat = files::read(self.stat.as_ref()?).ok()?;
+        let stat = files::read_lossy(self.stat.as_ref()?).ok()?;
         // The field `utime`, counted from the end of the thread's name. The time in the kernel is
         // left out, since a lack of memory adds to it.
         let ticks: u64 = stat.rsplit(')').next()?.split_whitespace().nth(11)?.parse().ok()?;

@@ -193,7 +193,7 @@ fn read_as(file: &str, path: &Path, kind: Kind) {
 fn text_of(path: &Path, kind: Kind) -> Option<String> {
     // To read a named pipe would take its contents away, or never end.
     let size = path.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
-    (size <= MAX_TEXT_BYTES || kind == Kind::Har).then(|| files::read(path).ok())?
+    (size <= MAX_TEXT_BYTES || kind == Kind::Har).then(|| files::read_lossy(path).ok())?
 }
 
 /// `None` if Compose would refuse the file. A shell may still read it.

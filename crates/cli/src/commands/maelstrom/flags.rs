@@ -171,7 +171,7 @@ fn is_executable(_: &std::fs::Metadata) -> bool {
 #[expect(clippy::disallowed_methods, reason = "a program is no text to decode")]
 fn lacks_interpreter(file: &Path) -> bool {
     let is_program = std::fs::read(file).is_ok_and(|bytes| bytes.starts_with(b"\x7fELF"));
-    !is_program && files::read(file).is_ok_and(|text| !text.starts_with("#!"))
+    !is_program && files::read_lossy(file).is_ok_and(|text| !text.starts_with("#!"))
 }
 
 fn table<'a>(fields: impl IntoIterator<Item = (&'a str, Option<Value>)>) -> Table {

@@ -141,5 +141,5 @@ fn read_source(test: &str, file: &str, folder: &Path) -> Option<String> {
     let package = file.strip_suffix(".java").and_then(|class| test.split_once(class));
     let path = package.map(|(package, _)| format!("./{}{file}", package.replace('.', "/")));
     let found = find_source(path.as_deref().unwrap_or(file), folder)?;
-    files::read(&found).ok().filter(|_| is_of_project(&found, folder))
+    files::read_lossy(&found).ok().filter(|_| is_of_project(&found, folder))
 }

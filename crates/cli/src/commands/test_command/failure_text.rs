@@ -189,7 +189,7 @@ fn step(side: &SwitchSide, object: &str, folder: &Path) -> String {
 }
 
 fn line_of(file: &Path, number: u32) -> Option<String> {
-    let text = files::read(file).ok()?;
+    let text = files::read_lossy(file).ok()?;
     let line = text.lines().nth(number.checked_sub(1)? as usize)?;
     Some(excerpt(line.trim(), MAX_SOURCE_CHARACTERS))
 }

@@ -64,7 +64,7 @@ fn quote_all(places: &[&Place], max_lines: usize) -> Option<String> {
     let paths = BTreeSet::from_iter(places.iter().map(|(file, _)| file));
     let sources = Vec::from_iter(paths.into_iter().filter_map(|file| {
         let marked = Vec::from_iter(places.iter().filter(|it| it.0 == *file).map(|it| it.1));
-        Some((file, files::read(file).ok()?, marked))
+        Some((file, files::read_lossy(file).ok()?, marked))
     }));
     let with_context = |context| {
         let excerpts = sources.iter().flat_map(|(file, text, marked)| {

@@ -90,7 +90,7 @@ impl ScheduleHead {
 impl Head {
     /// Reads the head of a file; `None` if it is not a repro file.
     pub fn read(path: &Path) -> Option<Head> {
-        document::read("", &files::read(path).ok()?).ok()
+        document::read("", &files::read_lossy(path).ok()?).ok()
     }
 }
 

@@ -101,20 +101,17 @@ fn cannot_read(path: &Path, error: &io::Error) -> Error {
 
 /// Tools on Windows write UTF-16, and older ones of Java the platform's Latin-1.
 fn decode(bytes: &[u8]) -> String {
-    let utf16 = |unit_of: fn([u8; 2]) -> u16| {
-        let units = bytes.as_chunks::<2>().0.iter().copied().map(unit_of);
-        String::from_utf16_lossy(&Vec::from_iter(units))
-    };
     let declaration = bytes.split(|byte| *byte == b'>').next().unwrap_or_default();
     let declaration = String::from_utf8_lossy(declaration).to_lowercase();
-    match bytes {
-        [0xff, 0xfe, ..] | [b'<', 0, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, b'<', ..] => utf16(u16::from_be_bytes),
+    let without_mark = match bytes {
+        [b'<', 0, ..] => encoding_rs::UTF_16LE,
+        [0, b'<', ..] => encoding_rs::UTF_16BE,
         _ if ["iso-8859-1", "1252"].iter().any(|name| declaration.contains(name)) => {
-            bytes.iter().copied().map(char::from).collect()
+            encoding_rs::WINDOWS_1252
         }
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    }
+        _ => encoding_rs::UTF_8,
+    };
+    without_mark.decode(bytes).0.into_owned()
 }
 
 fn parse(text: &str) -> Result<Option<Vec<ReportedCase>>, String> {

@@ -15,7 +15,7 @@ pub(super) fn learn(project: &Project) {
         let is_yaml = file.extension().is_some_and(|it| it == "yaml" || it == "yml");
         let is_document = is_yaml || *file == project.files[0];
         secret_files::read(folder, file, if is_document { Kind::Text } else { Kind::Variables });
-        let text = files::read(file).unwrap_or_default();
+        let text = files::read_lossy(file).unwrap_or_default();
         let own = text.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
         words.extend(own.map(str::to_owned));
     }

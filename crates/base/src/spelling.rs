@@ -1,5 +1,8 @@
 //! Suggests a known name for a misspelt one, and knows the spellings that are no mistake.
 
+// Unlike Levenshtein's distance, it counts a swap of neighbours as one mistake.
+use strsim::osa_distance;
+
 /// A name as flags, files and reports spell it. Users may write `-` for `_`, and some names in JSON
 /// were released so.
 #[doc(hidden)]
@@ -29,7 +32,7 @@ pub fn meant<'a>(text: &str, names: impl IntoIterator<Item = &'a str>) -> Option
 #[must_use]
 pub fn closest<'a>(text: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let allowed = (text.chars().count() / 3).max(1);
-    let rated = names.map(|name| (edit_distance(text, name), name));
+    let rated = names.map(|name| (osa_distance(text, name), name));
     // A forgotten or an added unit is a likely mistake as well: `heal_at` for `heal_at_ns`.
     let is_close = |(distance, name): &(usize, &str)| {
         *distance <= allowed || text.len() > 3 && name.starts_with(text)
@@ -39,27 +42,7 @@ pub fn closest<'a>(text: &str, names: impl Iterator<Item = &'a str>) -> Option<&
 
 /// The name that is nearest to `text`, however far that is.
 pub fn nearest<'a>(text: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    names.min_by_key(|name| edit_distance(text, name))
-}
-
-/// The least number of characters to insert, remove or replace, or of neighbours to swap.
-fn edit_distance(one: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    let mut above = (row.clone(), '\0');
-    for (i, a) in one.chars().enumerate() {
-        let mut next = vec![i + 1];
-        for (j, b) in other.iter().enumerate() {
-            let replaced = row[j] + usize::from(a != *b);
-            let mut distance = replaced.min(row[j + 1] + 1).min(next[j] + 1);
-            if i > 0 && j > 0 && a == other[j - 1] && above.1 == *b {
-                distance = distance.min(above.0[j - 1] + 1);
-            }
-            next.push(distance);
-        }
-        above = (std::mem::replace(&mut row, next), a);
-    }
-    row[other.len()]
+    names.min_by_key(|name| osa_distance(text, name))
 }
 
 #[cfg(test)]
@@ -79,8 +62,8 @@ mod tests {
         for (one, other, distance) in
             [("", "abc", 3), ("kitten", "sitting", 3), ("crash", "crash", 0), ("carsh", "crash", 1)]
         {
-            assert_eq!(edit_distance(one, other), distance);
-            assert_eq!(edit_distance(other, one), distance);
+            assert_eq!(osa_distance(one, other), distance);
+            assert_eq!(osa_distance(other, one), distance);
         }
         assert_eq!(closest("smok", ["swarm", "smoke"].into_iter()), Some("smoke"));
         assert_eq!(closest("heal_at", ["seed", "heal_at_ns"].into_iter()), Some("heal_at_ns"));

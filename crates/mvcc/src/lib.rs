@@ -32,7 +32,7 @@
 //! | `lease` | lease requests, and the table of leases |
 //! | `request`, `response`, `error`, `validate` | etcd's KV messages as types, and their rules |
 //! | `work_meter`, `work_budget`, `response_limit` | the bounds on a step's work and a response's memory |
-//! | `revision`, `key_range`, `options`, `footprint`, `store_hash_function`, `varint` | shared types and functions |
+//! | `revision`, `key_range`, `options`, `footprint`, `store_hash_function` | shared types and functions |
 
 mod compaction;
 mod deprecated;
@@ -59,7 +59,6 @@ mod store;
 mod store_hash_function;
 mod txn;
 mod validate;
-mod varint;
 mod watch;
 mod work_budget;
 mod work_meter;

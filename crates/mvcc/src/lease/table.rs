@@ -12,10 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
+use prost::encoding::{decode_varint, encode_varint};
 
 use crate::error::Error;
 use crate::revision::LeaseId;
-use crate::varint::{get_varint, put_varint};
 
 /// A time to live, in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -150,22 +150,22 @@ impl Leases {
     /// ```
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = Vec::with_capacity(10 + 16 * self.granted.len());
-        put_varint(self.grants, &mut bytes);
+        encode_varint(self.grants, &mut bytes);
         let mut previous = i64::MIN;
         for (id, lease) in &self.granted {
             let id = LeaseId::to_wire(Some(*id));
-            put_varint(id.wrapping_sub(previous) as u64, &mut bytes);
+            encode_varint(id.wrapping_sub(previous) as u64, &mut bytes);
             previous = id;
-            put_varint(lease.grant.0, &mut bytes);
-            put_varint(lease.ttl.0, &mut bytes);
-            put_varint(lease.remaining.map_or(0, |left| left.0 + 1), &mut bytes);
+            encode_varint(lease.grant.0, &mut bytes);
+            encode_varint(lease.ttl.0, &mut bytes);
+            encode_varint(lease.remaining.map_or(0, |left| left.0 + 1), &mut bytes);
         }
         Bytes::from(bytes)
     }
 
     /// Decodes the output of [`encode`](Self::encode). The error says why the bytes are invalid.
     pub(crate) fn decode(mut bytes: Bytes) -> Result<Leases, &'static str> {
-        let number = |bytes: &mut Bytes| get_varint(bytes).ok_or("its leases are cut off");
+        let number = |bytes: &mut Bytes| decode_varint(bytes).map_err(|_| "its leases are cut off");
         let mut leases = Leases { grants: number(&mut bytes)?, ..Leases::default() };
         let mut previous = i64::MIN;
         while !bytes.is_empty() {

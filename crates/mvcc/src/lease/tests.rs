@@ -1,4 +1,5 @@
 use bytes::Bytes;
+use prost::encoding::encode_varint;
 use quorate_vfs::{DiskOp, DiskPath, MemDisk};
 
 use super::*;
@@ -9,7 +10,6 @@ use crate::options::StoreOptions;
 use crate::request::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
 use crate::snapshot::open::Opened;
 use crate::store::Store;
-use crate::varint::put_varint;
 
 fn id(number: i64) -> LeaseId {
     LeaseId::from_wire(number).expect("not zero")
@@ -188,7 +188,7 @@ fn each_field_of_a_lease_table_is_valid_up_to_its_limit() {
     for (second, is_valid) in cases {
         let mut bytes = Vec::new();
         for number in [2, 1, 0, 60, 0].into_iter().chain(second) {
-            put_varint(number, &mut bytes);
+            encode_varint(number, &mut bytes);
         }
         let bytes = Bytes::from(bytes);
         let encoded_again = Leases::decode(bytes.clone()).map(|leases| leases.encode());

@@ -17,6 +17,7 @@
 //! [seed](ChecksumSeed) and the block's own offset.
 
 use bytes::{Buf, BufMut, Bytes};
+use prost::encoding::{decode_varint, encode_varint};
 use quorate_vfs::{Disk, DiskPath};
 
 use super::damage::Defect;
@@ -24,7 +25,6 @@ use super::record::{HEADER_BYTES, Record};
 use super::segment::{ChecksumSeed, Extent, SegmentInfo};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, LeaseId, Revision};
-use crate::varint::{get_varint, put_varint};
 
 /// A block ends once its content reaches this size.
 const BLOCK_BYTES: usize = 16 << 10;
@@ -133,22 +133,22 @@ impl KeysWriter {
     ) {
         let EntryFields { record, value_len, body_crc } = *fields;
         if self.content.is_empty() {
-            put_varint(u64::from(offset), &mut self.content);
+            encode_varint(u64::from(offset), &mut self.content);
             self.previous = 0;
         }
         let Record { revision, is_tombstone, ref kv } = *record;
         let content = &mut self.content;
         content.put_u8(if is_tombstone { TOMBSTONE } else { PUT });
-        put_varint((revision.main.0 - self.previous) as u64, content);
+        encode_varint((revision.main.0 - self.previous) as u64, content);
         self.previous = revision.main.0;
-        put_varint(u64::from(revision.sub), content);
-        put_varint(kv.key.len() as u64, content);
-        put_varint((revision.main.0 - kv.create_revision.0) as u64, content);
+        encode_varint(u64::from(revision.sub), content);
+        encode_varint(kv.key.len() as u64, content);
+        encode_varint((revision.main.0 - kv.create_revision.0) as u64, content);
         if !is_tombstone {
-            put_varint(kv.version as u64, content);
+            encode_varint(kv.version as u64, content);
             let lease = LeaseId::to_wire(kv.lease);
-            put_varint((lease << 1 ^ lease >> 63) as u64, content);
-            put_varint(value_len as u64, content);
+            encode_varint((lease << 1 ^ lease >> 63) as u64, content);
+            encode_varint(value_len as u64, content);
         }
         content.put_u32_le(body_crc);
         content.put_slice(&kv.key);
@@ -273,7 +273,7 @@ fn decode(mut content: Bytes) -> Option<Vec<KeysEntry>> {
     if content.is_empty() {
         return Some(entries);
     }
-    let mut offset = u32::try_from(get_varint(&mut content)?).ok()?;
+    let mut offset = u32::try_from(decode_varint(&mut content).ok()?).ok()?;
     let mut previous = 0_i64;
     while content.has_remaining() {
         let entry = decode_entry(&mut content, previous, offset)?;
@@ -290,17 +290,17 @@ fn decode_entry(content: &mut Bytes, previous: i64, offset: u32) -> Option<KeysE
         TOMBSTONE => true,
         _ => return None,
     };
-    let main = Revision(previous.checked_add(get_varint(content)? as i64)?);
-    let revision = ChangeRevision { main, sub: u32::try_from(get_varint(content)?).ok()? };
-    let key_len = usize::try_from(get_varint(content)?).ok()?;
-    let create_revision = Revision(main.0.checked_sub(get_varint(content)? as i64)?);
+    let main = Revision(previous.checked_add(decode_varint(content).ok()? as i64)?);
+    let revision = ChangeRevision { main, sub: u32::try_from(decode_varint(content).ok()?).ok()? };
+    let key_len = usize::try_from(decode_varint(content).ok()?).ok()?;
+    let create_revision = Revision(main.0.checked_sub(decode_varint(content).ok()? as i64)?);
     let mut kv = KeyValue { create_revision, mod_revision: main, ..KeyValue::default() };
     let mut value_len = 0;
     if !is_tombstone {
-        kv.version = get_varint(content)? as i64;
-        let lease = get_varint(content)?;
+        kv.version = decode_varint(content).ok()? as i64;
+        let lease = decode_varint(content).ok()?;
         kv.lease = LeaseId::from_wire((lease >> 1) as i64 ^ -((lease & 1) as i64));
-        value_len = usize::try_from(get_varint(content)?).ok()?;
+        value_len = usize::try_from(decode_varint(content).ok()?).ok()?;
     }
     let body_crc = content.try_get_u32_le().ok()?;
     if key_len > content.len() {

@@ -42,9 +42,15 @@ pub fn shell_word(word: impl AsRef<OsStr>) -> String {
     match word.to_str().filter(|text| !text.contains(is_hidden)) {
         // zsh expands a word that begins with `=`.
         Some(text) if text.chars().all(is_plain) && text.starts_with(|it| it != '=') => text.into(),
-        Some(text) => format!("'{}'", text.replace('\'', r"'\''")),
+        Some(text) => single_quoted(text),
         None => spelled_in_octal(word.as_encoded_bytes()),
     }
+}
+
+/// Quotes a word for a script, in which it need not be [`printable`].
+#[doc(hidden)]
+pub fn single_quoted(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// Like [`shell_word`], for a path, which a program must not take for an option.
@@ -69,6 +75,24 @@ fn spelled_in_octal(bytes: &[u8]) -> String {
         }
     }
     format!("\"$(printf '{format}'){}\"", "\n".repeat(bytes.len() - end))
+}
+
+/// The lines of a table. A column that is empty in all rows takes no room.
+#[doc(hidden)]
+pub fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
+    let widths: [usize; N] = std::array::from_fn(|column| {
+        rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0)
+    });
+    let line_of = |row: &[String; N]| {
+        let mut line = String::new();
+        for (cell, width) in row.iter().zip(widths).filter(|(_, width)| *width > 0) {
+            // A width in a format has only 16 bits, and a test's name may be longer.
+            line += cell;
+            line += &" ".repeat(width - cell.chars().count() + 2);
+        }
+        line.trim_end().to_owned()
+    };
+    rows.iter().map(line_of).collect()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use quorate_cli_core::flag_value_parsers::count;
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::Finding;
 use quorate_history::program_name::quorate;
-use quorate_history::user_text::{printable, shell_path};
+use quorate_history::user_text::{aligned, printable, shell_path};
 use quorate_run_test::{Assertion, Cause, Rate};
 
 const HEADINGS: [&str; 4] = ["flaky test", "cause", "rate", "replay"];
@@ -33,21 +33,8 @@ pub(super) fn format(rows: &[Row], paint: Paint) -> Vec<String> {
     if rows.is_empty() {
         return Vec::new();
     }
-    let widths: [usize; 4] = std::array::from_fn(|column| {
-        rows.iter().map(|row| row[column].chars().count()).fold(HEADINGS[column].len(), usize::max)
-    });
-    let headings = paint.bold(padded(&HEADINGS.map(str::to_owned), widths));
-    [String::new(), headings]
-        .into_iter()
-        .chain(rows.iter().map(|row| padded(row, widths)))
-        .collect()
-}
-
-fn padded(row: &Row, widths: [usize; 4]) -> String {
-    // A width in a format has only 16 bits, and a test's name may be longer.
-    let cells = row
-        .iter()
-        .zip(widths)
-        .map(|(it, width)| it.clone() + &" ".repeat(width - it.chars().count()));
-    Vec::from_iter(cells).join("  ").trim_end().to_owned()
+    let mut lines = aligned(&[&[HEADINGS.map(str::to_owned)], rows].concat());
+    lines[0] = paint.bold(&lines[0]);
+    lines.insert(0, String::new());
+    lines
 }

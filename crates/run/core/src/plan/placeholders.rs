@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_history::user_text::single_quoted;
 use quorate_linux::DATA_DIRECTORY;
 
 use super::{Machine, NodePlan};
@@ -196,7 +197,7 @@ impl Values<'_> {
             "data" => DATA_DIRECTORY.to_owned(),
             "start" => self.start.to_string(),
             "seed" => self.seed.to_string(),
-            "quorate" => format!("'{}'", self.quorate.replace('\'', r"'\''")),
+            "quorate" => single_quoted(self.quorate),
             _ if outer.contains(&name) => return Err(name.to_owned()),
             _ if self.expands_variables => {
                 self.expand_within(&self.variables[name], &[outer, &[name]].concat())?

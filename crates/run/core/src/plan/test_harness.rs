@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use memchr::memmem;
+use quorate_history::user_text::single_quoted;
 use serde::{Deserialize, Serialize};
 
 const LIBTEST_SEED_VARIABLE: &str = "RUST_TEST_SHUFFLE_SEED";
@@ -99,7 +100,9 @@ impl Harness {
             HarnessKind::Go => {
                 flags.push("-test.v".to_owned());
                 flags.extend(shuffle.map(|seed| format!("-test.shuffle={seed}")));
-                flags.extend(only.map(|it| quoted(&format!("-test.run=^({})$", it.join("|")))));
+                flags.extend(
+                    only.map(|it| single_quoted(&format!("-test.run=^({})$", it.join("|")))),
+                );
             }
             HarnessKind::Libtest => {
                 flags.push("--format=pretty".to_owned());
@@ -111,16 +114,12 @@ impl Harness {
                 }
                 commands.extend(shuffle.map(|it| format!("export {LIBTEST_SEED_VARIABLE}={it}")));
                 flags.extend(only.map(|_| "--exact".to_owned()));
-                flags.extend(only.into_iter().flatten().map(|name| quoted(name)));
+                flags.extend(only.into_iter().flatten().map(|name| single_quoted(name)));
             }
         }
         commands.push(format!("set -- {}", flags.join(" ")));
         commands.join("; ")
     }
-}
-
-fn quoted(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use quorate_engine::judge::text::plural;
-use quorate_history::user_text::printable;
+use quorate_history::user_text::{aligned, printable};
 use quorate_linux::fault_points::{OperationKind, PointFault};
 
 use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry};
@@ -179,18 +179,6 @@ fn wrong_line(wrong: &WrongLine) -> Vec<String> {
         wrong.acknowledged_by.iter().map(|it| format!("  although the command had printed:  {it}")),
     );
     lines
-}
-
-/// A column that is empty in all rows takes no room.
-fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
-    let widths: [usize; N] = std::array::from_fn(|column| {
-        rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0)
-    });
-    Vec::from_iter(rows.iter().map(|row| {
-        let cells = row.iter().zip(widths).filter(|(_, width)| *width > 0);
-        let line = String::from_iter(cells.map(|(cell, width)| format!("{cell:width$}  ")));
-        line.trim_end().to_owned()
-    }))
 }
 
 /// A long path loses its middle.

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use quorate_history::secrets;
+use quorate_history::user_text::single_quoted;
 use quorate_run_core::front_ends::caller::shell_line;
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
 
@@ -79,9 +80,8 @@ impl CallerValues {
     /// The beginning of a line for the shell, which makes the copies for all words so far.
     pub(super) fn setup(&self) -> String {
         let copy = |name: &String| format!("export {COPY_PREFIX}{name}=\"${name}\"; ");
-        let set = |(name, value): (&String, &String)| {
-            format!("export {name}='{}'; ", value.replace('\'', r"'\''"))
-        };
+        let set =
+            |(name, value): (&String, &String)| format!("export {name}={}; ", single_quoted(value));
         String::from_iter(
             self.used.borrow().iter().map(copy).chain(self.secrets.borrow().iter().map(set)),
         )

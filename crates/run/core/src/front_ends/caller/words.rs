@@ -1,5 +1,7 @@
 //! The words of a command, as a line for the shell and as a name.
 
+use quorate_history::user_text::single_quoted;
+
 /// Longer names would make long paths of failures.
 const MAX_NAME_CHARACTERS: usize = 80;
 
@@ -12,7 +14,7 @@ pub fn shell_line(words: &[String]) -> String {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-./=:,+@".contains(it);
     let quoted = |word: &String| match !word.is_empty() && word.chars().all(is_plain) {
         true => word.clone(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+        false => single_quoted(word),
     };
     Vec::from_iter(words.iter().map(quoted)).join(" ")
 }

@@ -98,15 +98,39 @@ impl Url {
 
     /// Where a link leads, on the same server. An application often does not know its own address.
     pub(super) fn join(&self, link: &str) -> Url {
-        let path = self.target.split('?').next().unwrap_or_default();
-        let target = match link.split_once("://").filter(|(it, _)| !it.contains(['/', '?'])) {
-            Some((_, rest)) => Url::split(rest).target,
-            None if link.starts_with('/') => link.to_owned(),
-            None if link.starts_with('?') => format!("{path}{link}"),
-            None => format!("{}/{link}", path.rsplit_once('/').map_or("", |(folder, _)| folder)),
+        let link = link.split('#').next().unwrap_or_default();
+        let link = match link.split_once("://") {
+            Some((scheme, _)) if !scheme.contains(['/', '?']) => &link[scheme.len() + 1..],
+            _ => link,
         };
-        Url { authority: self.authority.clone(), target }
+        let path = self.target.split('?').next().unwrap_or_default();
+        let target = match link.as_bytes() {
+            [] => self.target.clone(),
+            [b'/', b'/', ..] => Url::split(&link[2..]).target,
+            [b'/', ..] => link.to_owned(),
+            [b'?', ..] => format!("{path}{link}"),
+            _ => format!("{}/{link}", path.rsplit_once('/').map_or("", |(folder, _)| folder)),
+        };
+        Url { authority: self.authority.clone(), target: without_dot_segments(&target) }
     }
+}
+
+/// Follows RFC 3986, section 5.2.4. A strict parser of URIs would refuse the links that real servers
+/// send, such as `?page[number]=2`.
+fn without_dot_segments(target: &str) -> String {
+    let (path, query) = target.split_at(target.find('?').unwrap_or(target.len()));
+    let mut kept = Vec::new();
+    for segment in path.split('/').skip(1) {
+        match segment {
+            "." => {}
+            ".." => _ = kept.pop(),
+            _ => kept.push(segment),
+        }
+    }
+    if path.ends_with("/.") || path.ends_with("/..") {
+        kept.push("");
+    }
+    format!("/{}{query}", kept.join("/"))
 }
 
 impl fmt::Display for Url {
@@ -218,4 +242,29 @@ pub(super) fn excerpt(text: &str) -> String {
     let mut shown = String::from_iter(words.chars().take(MAX_CHARACTERS));
     shown.extend((shown.len() < words.len()).then_some('…'));
     shown.replace(char::is_control, " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_is_resolved_on_the_same_server() {
+        let base = Url::split("api:80/b/c/d?q");
+        for (link, target) in [
+            ("g", "/b/c/g"),
+            ("./g/", "/b/c/g/"),
+            ("/g#top", "/g"),
+            ("", "/b/c/d?q"),
+            ("?page[number]=2", "/b/c/d?page[number]=2"),
+            ("..", "/b/"),
+            ("../g?up=../x", "/b/g?up=../x"),
+            ("../../../g", "/g"),
+            ("//other/g", "/g"),
+            ("https://other:8443", "/"),
+            ("/login?next=http://other/g", "/login?next=http://other/g"),
+        ] {
+            assert_eq!(base.join(link).to_string(), format!("api:80{target}"), "{link}");
+        }
+    }
 }

@@ -41,6 +41,8 @@ use quorate_history::{History, OperationId};
 #[doc(inline)]
 pub use quorate_trace as trace;
 use serde_json::Value as Json;
+#[doc(hidden)]
+pub use template::escaped;
 use trace::TraceEvent;
 pub use transaction_anomalies::Anomaly;
 
@@ -187,7 +189,7 @@ impl<'a> TracedRun<'a> {
         let style =
             [THEME, include_str!("page.css"), include_str!("diagram/diagram.css"), picture::STYLE];
         let parts = [
-            ("TITLE", &*template::escape(&self.title)),
+            ("TITLE", &*template::escaped(&self.title)),
             ("STYLE", &style.concat()),
             ("DATA", &template::pack(&data)?),
             ("DIAGRAM", space_time_diagram::SCRIPT),

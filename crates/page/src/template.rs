@@ -31,6 +31,7 @@ pub(crate) fn pack(data: &impl Serialize) -> io::Result<String> {
     Ok(STANDARD.encode(packed.finish()?))
 }
 
-pub(crate) fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;")
+/// Keeps a user's text from becoming markup, also within an attribute in double quotes.
+pub fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }

@@ -214,7 +214,7 @@ fn write_bare_page(
     out: &mut impl Write,
 ) -> io::Result<()> {
     let parts = [
-        ("TITLE", &*template::escape(title)),
+        ("TITLE", &*template::escaped(title)),
         ("STYLE", &[THEME, include_str!("../page.css"), STYLE, style].concat()),
         ("DATA", data),
         ("SCRIPT", &[include_str!("../common.js"), SCRIPT, script].concat()),

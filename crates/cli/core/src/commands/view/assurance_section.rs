@@ -4,8 +4,7 @@ use std::fmt::Write as _;
 
 use quorate_engine::campaign::{Assurance, Standing};
 use quorate_history::user_text::printable;
-
-use super::html::escaped;
+use quorate_page::escaped;
 
 pub(super) fn write(html: &mut String, assurance: &Assurance) {
     if assurance.is_empty() {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use quorate_engine::campaign::{Call, CallTable};
+use quorate_page::escaped;
 
-use super::html::escaped;
 use crate::campaign::calls::by_route;
 
 pub(super) fn write(text: &mut String, scenario: &str, table: &CallTable) {

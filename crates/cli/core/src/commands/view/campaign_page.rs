@@ -9,8 +9,9 @@ use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_engine::campaign::{Finding, Record, Tally};
 use quorate_engine::campaign::{Mark, MarkKind, Search};
 use quorate_history::user_text::shell_path;
+use quorate_page::escaped;
 
-use super::html::{beginning, escaped, link_to_failure};
+use super::html::{beginning, link_to_failure};
 use super::{assurance_section, calls_section, coverage_section, line_chart};
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.

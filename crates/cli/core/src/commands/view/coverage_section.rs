@@ -7,8 +7,7 @@ use crate::campaign::coverage::{Covered, Share, unreached_parts};
 use crate::campaign::lcov::local_path;
 use crate::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::{Coverage, SourceFile};
-
-use super::html::escaped;
+use quorate_page::escaped;
 
 pub(super) const STYLE: &str = "summary{cursor:pointer;overflow-wrap:anywhere}details p{margin:.3rem 1rem}\
     details .source{margin-bottom:.8rem;tab-size:4}.source>*{display:block;color:inherit}\

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_engine::campaign::Finding;
-use quorate_page::THEME;
+use quorate_page::{THEME, escaped};
 
 const STYLE: &str = "body{max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
@@ -41,9 +41,4 @@ fn url_of(path: &Path) -> String {
         false => format!("%{byte:02X}"),
     };
     path.as_os_str().as_encoded_bytes().iter().map(encode).collect()
-}
-
-/// Keeps a user's text from becoming markup.
-pub(super) fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }

@@ -6,9 +6,10 @@ use std::path::Path;
 use quorate_engine::campaign::{Assurance, Finding};
 use quorate_history::user_text::{printable, shell_path};
 use quorate_history::with_underscores;
+use quorate_page::escaped;
 
 use super::assurance_section;
-use super::html::{beginning, escaped, link_to_failure};
+use super::html::{beginning, link_to_failure};
 use crate::campaign::grid::{Grid, Run, RunResult};
 
 /// Each result has a sign of its own, so that none depends on its color.

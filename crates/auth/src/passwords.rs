@@ -29,9 +29,6 @@ impl Cost {
     pub const RECOMMENDED: Cost = Cost { memory_kib: 19 * 1024, passes: 2 };
     /// The minimum cost, a few microseconds, for simulations. It protects nothing.
     pub const MIN: Cost = Cost { memory_kib: 8, passes: 1 };
-    /// The former name of [`Cost::MIN`].
-    #[deprecated(note = "use `Cost::MIN`")]
-    pub const LEAST: Cost = Cost::MIN;
 }
 
 /// Hashes a password. `salt` should be 16 fresh random bytes.

@@ -42,10 +42,6 @@ pub use read_database::Backup;
 pub use stream::{Layout, Stream};
 pub use write_database::{Metadata, Writer};
 
-/// The former name of [`Metadata`].
-#[deprecated(note = "use `Metadata`")]
-pub type Beside = Metadata;
-
 /// The size of the checksum that ends a snapshot.
 const CHECKSUM_BYTES: u64 = 32;
 

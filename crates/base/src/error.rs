@@ -69,17 +69,6 @@ impl Error {
         Self { remedy: Some(remedy.into()), ..Self::new(what) }
     }
 
-    /// Reads back the displayed form, in which the remedy follows the last semicolon of the first
-    /// line. That is a guess, which is wrong if the remedy or a quoted path has a semicolon.
-    #[deprecated(note = "keep the `Error`, or build one with `Error::with_remedy`")]
-    pub fn of_text(message: &str) -> Self {
-        let (line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
-        match line.rsplit_once("; ") {
-            Some((what, remedy)) => Self::with_remedy(format!("{what}{rest}"), remedy),
-            None => Self::new(message),
-        }
-    }
-
     /// Sets the kind.
     #[must_use]
     pub fn of_kind(self, kind: ErrorKind) -> Self {

@@ -35,7 +35,6 @@
 mod anomaly_class;
 mod budget;
 mod delta_debugging;
-mod deprecated;
 mod dispatch_by_model;
 mod entry_points;
 mod etcd;
@@ -57,7 +56,6 @@ mod wrong_answer_reasons;
 #[doc(hidden)]
 pub use anomaly_class::AnomalyClass;
 pub use budget::Options;
-pub use deprecated::*;
 pub use entry_points::{StreamingReport, check, check_each, check_while_reading};
 #[doc(hidden)]
 pub use entry_points::{check_and_classify, check_each_guarantee};

@@ -11,7 +11,6 @@
 
 mod certificate;
 mod consistency;
-mod deprecated;
 mod history;
 mod import;
 mod initial_values;
@@ -24,8 +23,6 @@ mod writer;
 
 pub use certificate::{Certificate, Effect};
 pub use consistency::{Consistency, Isolation, Precedence};
-#[expect(deprecated, reason = "released names stay available")]
-pub use deprecated::Place;
 pub use history::{EventLocation, Header, History};
 pub use import::{FileFormat, ReportError, ReportFile};
 pub use jepsen_workload_names::WorkloadKind;

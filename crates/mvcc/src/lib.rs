@@ -35,7 +35,6 @@
 //! | `revision`, `key_range`, `options`, `footprint`, `store_hash_function` | shared types and functions |
 
 mod compaction;
-mod deprecated;
 mod error;
 mod footprint;
 mod incremental_delete;
@@ -64,8 +63,6 @@ mod work_budget;
 mod work_meter;
 
 pub use compaction::Progress;
-#[expect(deprecated, reason = "the former names stay public")]
-pub use deprecated::{KeptScrubber, Part};
 pub use error::{Error, Failure};
 #[doc(hidden)]
 pub use footprint::{BufferSize, ChunkFootprint, Footprint};

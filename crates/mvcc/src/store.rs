@@ -29,7 +29,7 @@ use crate::keyspace::Keyspace;
 use crate::lease::table::Leases;
 use crate::revision::Revision;
 use crate::revision_log::RevisionLog;
-use crate::revision_log::segment::{SegmentId, SegmentUse};
+use crate::revision_log::segment::SegmentUse;
 use crate::work_budget::Budget;
 
 /// A key-value store with etcd's revisions.
@@ -157,15 +157,6 @@ impl Store {
         let (records, cache_bytes) = self.keyspace.log().footprint();
         let chunks = self.keyspace.index().footprint();
         Footprint { chunks, records, cache_bytes, pins: self.compactor.pin_entries() }
-    }
-
-    /// The last compaction whose dead records a merge has removed from a segment, if that is in use.
-    #[doc(hidden)]
-    #[must_use]
-    #[deprecated(note = "how a store merges is its own choice")]
-    pub fn cleaned_at(&self, segment: SegmentId) -> Option<Revision> {
-        let log = self.keyspace.log();
-        Some(log.segment(log.slot_of(segment)?).info.cleaned)
     }
 
     /// The work since the store was opened: visited keys, and records read or written. A unit takes

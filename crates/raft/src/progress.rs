@@ -255,18 +255,6 @@ impl Progress {
         self.refused = LogIndex::ZERO;
     }
 
-    /// The old name of [`Progress::entries_lost`].
-    #[deprecated(note = "use `entries_lost`")]
-    pub fn lost(&mut self, committed: LogIndex, doubtful: LogIndex) {
-        self.entries_lost(committed, doubtful);
-    }
-
-    /// The old name of [`Progress::heartbeat_answered`].
-    #[deprecated(note = "use `heartbeat_answered`")]
-    pub fn heard(&mut self, window: Window) {
-        self.heartbeat_answered(window);
-    }
-
     /// A message to the follower was lost, and later ones may be lost or refused too.
     pub fn unreachable(&mut self) {
         if matches!(self.state, ProgressState::Replicate { .. }) {

@@ -8,10 +8,8 @@
 
 pub use quorate_run_core::{
     Choice, Cluster, ComposeFiles, FiguresLog, ImageSources, Plan, RunFigures, archive,
-    run_campaign, try_check_machine, try_debug, way_between,
+    run_campaign, check_machine, debug, way_between,
 };
-#[expect(deprecated, reason = "the released names stay")]
-pub use quorate_run_core::{check_machine, debug};
 // A front end registers its table of repro files by being linked.
 use quorate_run_crash as _;
 use quorate_run_test as _;

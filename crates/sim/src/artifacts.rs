@@ -1,12 +1,10 @@
 //! The files and the report that a campaign writes for a failing scenario.
 
-mod deprecated;
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-pub use self::deprecated::*;
 use crate::cluster::{Failure, FailureKind, Outcome};
 use crate::engine::campaign::{self, Program};
 pub use crate::engine::campaign::{Artifacts, Size};

@@ -1,12 +1,10 @@
 //! Makes a [`Scenario`] a subject of the engine's [campaign], and names its types for scenarios.
 
-mod deprecated;
 
 #[doc(hidden)]
 pub use quorate_sim_cluster::feature_pairs;
 pub use quorate_sim_cluster::{PAIR_PREFIX, pairs};
 
-pub use self::deprecated::*;
 use crate::Seed;
 use crate::engine::campaign::subject::Subject;
 use crate::engine::campaign::{self, Limits};

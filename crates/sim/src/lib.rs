@@ -32,8 +32,6 @@ pub mod consensus {
     };
 }
 
-#[expect(deprecated, reason = "a released path")]
-pub use document::Place;
 pub use document::{DocumentError, Location};
 pub use generate::generate;
 /// The world in which the cluster lives.

@@ -29,10 +29,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-#[deprecated(note = "use `DiskOutcome`")]
-pub use self::DiskOutcome as DiskFate;
-#[deprecated(note = "use `SendOutcome`")]
-pub use self::SendOutcome as Fate;
 #[doc(hidden)]
 pub use crate::entity::{Annotation, Entity};
 pub use crate::excerpt::excerpt;
@@ -464,13 +460,6 @@ impl DiskOperation {
     #[must_use]
     pub fn with_outcome(self, fate: DiskOutcome) -> DiskOperation {
         DiskOperation { fate: Some(fate), ..self }
-    }
-
-    /// The old name of [`DiskOperation::with_outcome`].
-    #[deprecated(note = "use `with_outcome`")]
-    #[must_use]
-    pub fn with_fate(self, fate: DiskOutcome) -> DiskOperation {
-        self.with_outcome(fate)
     }
 }
 

@@ -155,7 +155,3 @@ pub trait Disk: ReadDisk {
     /// [`DiskError::NotFound`] if there is no such file.
     fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError>;
 }
-
-/// The old name of [`FaultCounts`].
-#[deprecated(note = "use `FaultCounts`")]
-pub type Struck = FaultCounts;

@@ -229,13 +229,5 @@ fn decode(kind: RecordType, data: Bytes, chain: u32) -> ItemKind {
     }
 }
 
-/// The old name of [`SegmentItem`].
-#[deprecated(note = "use `SegmentItem`")]
-pub type Found = SegmentItem;
-
-/// The old name of [`ItemKind`].
-#[deprecated(note = "use `ItemKind`")]
-pub use ItemKind as What;
-
 #[cfg(test)]
 mod tests;

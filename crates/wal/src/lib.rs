@@ -38,7 +38,6 @@
 
 mod batch_reader;
 pub mod bit_flip;
-mod deprecated;
 mod error;
 mod frame_reader;
 mod indices_and_terms;
@@ -56,8 +55,6 @@ mod writer;
 /// The seam to durable storage, and the simulated disk.
 pub use quorate_vfs as disk;
 
-#[allow(deprecated, reason = "released names")]
-pub use deprecated::{Outlook, flip};
 #[doc(hidden)]
 pub use error::doubtful_entries;
 pub use error::{Corruption, Damage, WalError};

@@ -392,15 +392,6 @@ impl Contents {
         Ok(OpenPreview { hard_state, last_index, doubtful_up_to, loses })
     }
 
-    /// The old name of [`Contents::preview_open`].
-    ///
-    /// # Errors
-    /// Like [`Contents::preview_open`].
-    #[deprecated(note = "use `preview_open`")]
-    pub fn outlook(&self, start: SnapshotId) -> Result<OpenPreview, WalError> {
-        self.preview_open(start)
-    }
-
     /// The part of the log that remains when it is opened from a snapshot.
     fn usable_part(&self, start: SnapshotId) -> UsablePart {
         let Replay { ref hard_state, doubtful_up_to, .. } = self.replay;

@@ -36,27 +36,22 @@ fn no_name_has_a_banned_word() {
 }
 
 #[test]
-fn banned_words_are_found_as_whole_words_unless_the_name_is_deprecated() {
-    let source = "#[deprecated]\npub type Room = u8;\npub(crate) struct WatchRoom;\nconst AT_MOST: u8;\nenum Almost {}";
+fn banned_words_are_found_as_whole_words() {
+    let source = "pub(crate) struct WatchRoom;\nconst AT_MOST: u8;\nenum Almost {}";
     let mut names = declared_names(source);
     names.retain(|name| banned_word(name).is_some());
     assert_eq!(names, ["WatchRoom", "AT_MOST"]);
 }
 
-/// The names of the types and constants that `source` declares, except deprecated ones.
+/// The names of the types and constants that `source` declares.
 fn declared_names(source: &str) -> Vec<&str> {
     let mut names = Vec::new();
-    let mut is_deprecated = false;
     for line in source.lines().map(str::trim) {
         let mut words = line.split([' ', ':', ';', '<']).skip_while(|word| word.starts_with("pub"));
         let keyword = words.next().unwrap_or_default();
-        if ["const", "enum", "static", "struct", "trait", "type"].contains(&keyword)
-            && !is_deprecated
-        {
+        if ["const", "enum", "static", "struct", "trait", "type"].contains(&keyword) {
             names.extend(words.next().and_then(|name| name.split('(').next()));
         }
-        is_deprecated =
-            line.starts_with("#[deprecated") || is_deprecated && !line.starts_with("pub");
     }
     names
 }

@@ -107,7 +107,7 @@ impl ClusterArgs {
         if self.rollback {
             cluster.add_rollback()?;
         }
-        quorate_run_core::try_check_machine()?;
+        quorate_run_core::check_machine()?;
         warn_of_host(output);
         Ok(cluster)
     }

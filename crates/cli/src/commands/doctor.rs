@@ -50,7 +50,7 @@ pub(crate) fn run(output: &Output) -> Exit {
         architecture: ARCH,
         kernel: host_check::kernel_release(),
         processor: host_check::processor_name(),
-        runs_programs: quorate_run_core::try_check_machine().is_ok(),
+        runs_programs: quorate_run_core::check_machine().is_ok(),
         checks: host_check::findings(),
     };
     match output.is_json() {

@@ -134,7 +134,7 @@ fn exit_codes_are_those_of_the_page() {
 
 #[test]
 fn the_fields_of_doctor_are_those_of_the_page() {
-    let code = if quorate_run_core::try_check_machine().is_ok() { 0 } else { 2 };
+    let code = if quorate_run_core::check_machine().is_ok() { 0 } else { 2 };
     hold("quorate doctor", 0, &json_lines(&["doctor"], code));
 }
 

@@ -3,6 +3,6 @@
 use quorate_testing::{NotRun, need};
 
 pub(crate) fn need_ptrace() -> Result<(), NotRun> {
-    quorate_run_core::try_check_machine()
+    quorate_run_core::check_machine()
         .or_else(|reason| need(&format!("ptrace: {reason}"), false))
 }

@@ -17,7 +17,6 @@
 //! | `investigation`, [`repro`] | shrinking a failure, and its files |
 
 mod aborted_run;
-mod deprecated;
 mod first_failure;
 mod investigation;
 mod jobs;
@@ -36,7 +35,6 @@ pub mod watchdog;
 
 #[doc(hidden)]
 pub use aborted_run::{save_aborted_run, write_aborted_run};
-pub use deprecated::*;
 pub use first_failure::find_failure;
 pub use investigation::failure_files::{Artifacts, investigate_failure, write_run, write_schedule};
 pub use investigation::failure_report::{

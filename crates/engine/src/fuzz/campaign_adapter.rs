@@ -24,18 +24,8 @@ pub trait Subject: Sync {
     /// The plan of a seed.
     fn plan(&self, seed: u64) -> Plan;
 
-    /// Carries out a run. The default serves subjects that have only the deprecated `live`.
-    #[expect(deprecated, reason = "released subjects implement it")]
-    fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
-        self.live(plan, options.trace).into_whole(plan)
-    }
-
-    /// A part of [`outcome`](Subject::outcome).
-    #[deprecated(note = "implement and call `outcome`")]
-    #[expect(deprecated, reason = "it is a part of the same interface")]
-    fn live(&self, _plan: &Plan, _wants_trace: bool) -> super::Outcome {
-        panic!("a `fuzz::Subject` has to implement `outcome`")
-    }
+    /// Carries out a run.
+    fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome;
 }
 
 /// A failure that a user's judge has found.

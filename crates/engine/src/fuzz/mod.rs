@@ -33,7 +33,6 @@
 //! plan that a failure has left.
 
 mod campaign_adapter;
-mod deprecated;
 mod faults;
 mod test_runner;
 
@@ -44,8 +43,6 @@ use quorate_checker::isolation;
 use quorate_history::{Consistency, History};
 
 pub use self::campaign_adapter::{Failure, Found, Kind, Plan, Subject};
-#[expect(deprecated, reason = "it was released")]
-pub use self::deprecated::Outcome;
 pub use self::faults::{FaultMix, draw as draw_faults};
 pub use self::test_runner::{find, run};
 use crate::campaign::{self, ClassifiedFailure, FailureKind, RunOptions};
@@ -272,11 +269,6 @@ impl<S: System<Violation: Display>> Fuzz<S> {
 impl<S: System<Violation: Display>> Subject for Fuzz<S> {
     fn plan(&self, seed: u64) -> Plan {
         Plan { noise_seed: Seed(seed), faults: self.faults.draw(seed, self.servers, self.lasts) }
-    }
-
-    #[expect(deprecated, reason = "released tests call it")]
-    fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome {
-        self.outcome(plan, RunOptions { trace: wants_trace }).into()
     }
 
     fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {

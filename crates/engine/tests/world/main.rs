@@ -1,7 +1,6 @@
 //! Tests the engine with two small systems: a scripted probe and a register on disks.
 
 mod connections;
-mod deprecated;
 mod disk_failures;
 mod disks;
 mod durable_register;

@@ -41,10 +41,6 @@ pub struct DocumentError {
     pub others: Vec<DocumentError>,
 }
 
-/// The old name of [`Location`].
-#[deprecated(note = "use `Location`")]
-pub type Place = Location;
-
 impl From<DocumentError> for quorate_base::Error {
     fn from(DocumentError { place, what, remedy, others }: DocumentError) -> Self {
         let mut error = Self::with_remedy(format!("{place}: {what}"), remedy);

@@ -13,7 +13,6 @@
 //! | the record of a run | [`trace`], `digest`, `fault_log`, `fault_and_event_counters` |
 
 mod clock;
-mod deprecated;
 mod digest;
 mod disk;
 mod environment;
@@ -35,7 +34,6 @@ mod world;
 mod world_config;
 
 pub use clock::{Clock, DriftPpm};
-pub use deprecated::*;
 pub use digest::DigestHasher;
 pub use disk::DiskConfig;
 pub use event_queue::EventQueue;

@@ -1,7 +1,6 @@
 //! Tests of the store's public API: on disks that crash and rot, and guarantee by guarantee.
 //! `drills` compares it with the reference model.
 
-mod deprecated;
 mod disk;
 mod drills;
 mod import;

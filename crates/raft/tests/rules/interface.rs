@@ -4,8 +4,8 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::catch_unwind;
 
 use quorate_raft::{
-    Event, List, LogIndex, MembershipChange, NodeId, Options, Progress, ProgressState, Raft,
-    Restored, TimerKind, Window,
+    Event, List, LogIndex, MembershipChange, NodeId, Options, Raft,
+    Restored, TimerKind,
 };
 
 #[test]
@@ -23,18 +23,6 @@ fn lists_compare_and_hash_by_their_elements_however_they_were_made() {
             assert_eq!(hasher.hash_one(list) == hasher.hash_one(other), list == other);
         }
     }
-}
-
-#[test]
-#[expect(deprecated, reason = "released names keep working")]
-fn the_old_names_of_a_followers_progress_still_work() {
-    let mut progress = Progress::new(NodeId(2), LogIndex(9));
-    progress.accepted(LogIndex(7), LogIndex::ZERO);
-    progress.lost(LogIndex(3), LogIndex(8));
-    assert_eq!((progress.matched, progress.next), (LogIndex(3), LogIndex(4)));
-    progress.sent(1, 1);
-    progress.heard(Window { messages: 1, bytes: 1 });
-    assert_eq!(progress.state, ProgressState::Probe { waiting: false });
 }
 
 #[test]

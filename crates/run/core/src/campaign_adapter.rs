@@ -464,7 +464,7 @@ impl Plan {
     ///
     /// # Errors
     /// Why the plan cannot be run or the folder cannot be written, and what to do.
-    pub fn try_run_until(
+    pub fn run_until(
         &self,
         time: WorldTime,
         folder: &Path,

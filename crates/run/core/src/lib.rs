@@ -38,7 +38,6 @@ pub mod archive;
 mod assurance;
 mod campaign_adapter;
 pub mod cluster;
-mod deprecated;
 pub mod failures;
 mod findings;
 pub mod front_ends;
@@ -57,8 +56,6 @@ mod workloads;
 pub use anomalies::Anomalies;
 pub use assurance::{assurance_of, run_campaign};
 pub use cluster::Cluster;
-#[expect(deprecated, reason = "the released names stay")]
-pub use deprecated::{check_machine, debug};
 pub use failures::START_FAILED;
 pub use findings::ClusterFindings;
 pub use front_ends::cluster_file::ImageSources;
@@ -71,7 +68,7 @@ pub use quorate_linux::places::{Access, CLOCK_READING, SourceLine, WAKE_UP};
 pub use quorate_linux::strace_line::StraceLine;
 pub use reruns::recording::{Change, Recording};
 pub use reruns::variants::{Nearby, search_variants};
-pub use simulation::{serve_as_job, try_check_machine, try_debug, try_strace, use_job_processes};
+pub use simulation::{serve_as_job, check_machine, debug, run_with_strace, use_job_processes};
 pub use workloads::maelstrom::{FiguresLog, RunFigures};
 
 /// What `quorate doctor` lists, and what commands warn of.

@@ -94,7 +94,7 @@ fn main() {
             containers::restart_with_own_cache(&arguments[1..])
         }
         _ => {
-            let ptrace = quorate_run::try_check_machine()
+            let ptrace = quorate_run::check_machine()
                 .or_else(|reason| need(&format!("ptrace: {reason}"), false));
             let tests = [
                 planted_mistakes::tests(),

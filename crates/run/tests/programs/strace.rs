@@ -7,7 +7,7 @@ use std::sync::Arc;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
-use quorate_run_core::{Cluster, Plan, StraceLine, StraceOptions, try_strace};
+use quorate_run_core::{Cluster, Plan, StraceLine, StraceOptions, run_with_strace};
 use quorate_testing::{need_programs, require};
 use regex_lite::Regex;
 
@@ -35,7 +35,7 @@ pub(crate) fn lines_of(cluster: &Cluster, process: Option<&str>) -> Vec<StraceLi
 /// Also asserts that the run is the same as without them.
 pub(crate) fn lines_of_plan(plan: Plan, process: Option<&str>) -> Vec<StraceLine> {
     let mut lines = Vec::new();
-    let traced = try_strace(&plan, &options(process), |line| {
+    let traced = run_with_strace(&plan, &options(process), |line| {
         lines.push(line);
         ControlFlow::Continue(())
     });
@@ -127,5 +127,5 @@ fn strace_marks_what_faults_have_done_and_follows_restarts() {
 
 fn strace_ends_the_run_when_its_reader_has_gone() {
     let plan = script("while :; do echo x >/dev/null; done").schedule(Seed(1));
-    assert!(try_strace(&plan, &options(None), |_| ControlFlow::Break(())).unwrap().is_none());
+    assert!(run_with_strace(&plan, &options(None), |_| ControlFlow::Break(())).unwrap().is_none());
 }

@@ -3,7 +3,6 @@
 
 mod campaign;
 mod cluster;
-mod deprecated;
 mod failure_files;
 mod repro;
 mod shrink;

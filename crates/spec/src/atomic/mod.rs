@@ -216,11 +216,3 @@ impl Atomic {
         }
     }
 }
-
-/// The old name of [`MAX_SERVERS`].
-#[deprecated(note = "use `MAX_SERVERS`")]
-pub const MOST_SERVERS: usize = MAX_SERVERS;
-
-/// The old name of [`MAX_LOG_ENTRIES`].
-#[deprecated(note = "use `MAX_LOG_ENTRIES`")]
-pub const LONGEST_LOG: usize = MAX_LOG_ENTRIES;

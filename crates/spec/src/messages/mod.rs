@@ -89,10 +89,6 @@ impl Messages {
     /// The maximum number of crashes that a state counts.
     pub const MAX_CRASHES: u8 = 3;
 
-    /// The old name of [`Messages::MAX_CRASHES`].
-    #[deprecated(note = "use `MAX_CRASHES`")]
-    pub const MOST_CRASHES: u8 = Messages::MAX_CRASHES;
-
     /// A model. All servers start in the first of `groups`. A change of more than one voter has to
     /// go through a joint group.
     ///

@@ -348,7 +348,3 @@ impl Run {
         }
     }
 }
-
-/// The old name of [`ServerState`].
-#[deprecated(note = "use `ServerState`")]
-pub type Shown = ServerState;

@@ -291,11 +291,6 @@ impl Subject for Simulation {
         Plan { noise_seed: Seed(seed), faults }
     }
 
-    #[expect(deprecated, reason = "released tests call it")]
-    fn live(&self, plan: &Plan, wants_trace: bool) -> fuzz::Outcome {
-        self.outcome(plan, RunOptions { trace: wants_trace }).into()
-    }
-
     fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
         let (outcome, mut noticed) = self.run_once(plan, options);
         noticed.retain(|warning| !lock(&self.warnings).contains(warning));

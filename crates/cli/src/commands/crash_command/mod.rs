@@ -49,7 +49,7 @@ fn find_points(
     resumed: Option<&Record>,
     output: &Output,
 ) -> Result<Sweep, Error> {
-    quorate_run_core::try_check_machine()?;
+    quorate_run_core::check_machine()?;
     warn_of_host(output);
     let mut cluster = quorate_run_crash::cluster_of(settings)?;
     for path in output_folder::written_paths(options) {

@@ -51,7 +51,7 @@ pub(super) fn run(
             }
         }
     };
-    let result = quorate_run_core::try_debug(plan, time, process, |time, processes| {
+    let result = quorate_run_core::debug(plan, time, process, |time, processes| {
         connect(time, processes).map_err(|error| {
             Error::with_remedy(format!("cannot wait for gdb: {error}"), "check TMPDIR")
         })

@@ -30,7 +30,7 @@ pub(super) fn run(
     folder: &Path,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let (outcome, cores) = plan.try_run_until(time, folder).map_err(|error| {
+    let (outcome, cores) = plan.run_until(time, folder).map_err(|error| {
         engine::write_aborted_run(error, &Arc::new(plan.clone()), folder, &build_info::current())
     })?;
     engine::write_run(folder, plan, &outcome, &build_info::current())

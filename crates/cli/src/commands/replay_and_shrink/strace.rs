@@ -25,7 +25,7 @@ pub(super) fn run(
     interrupt: &Interrupt,
     output: &Output,
 ) -> Result<Option<Outcome>, Error> {
-    let result = quorate_run_core::try_strace(plan, options, |line| {
+    let result = quorate_run_core::run_with_strace(plan, options, |line| {
         match output.is_json() {
             true => output.json(&line),
             false => output.data(format_text(&line)),

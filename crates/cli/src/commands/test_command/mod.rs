@@ -148,7 +148,7 @@ fn clusters(
     today: Today,
     output: &Output,
 ) -> Result<(Vec<Cluster>, Option<Chosen>), Error> {
-    quorate_run_core::try_check_machine()?;
+    quorate_run_core::check_machine()?;
     warn_of_host(output);
     let settings = args.settings()?;
     let record = options.resume.as_deref().map(Record::find).transpose()?;

@@ -4,7 +4,6 @@
 //! schedule's draws are keyed, so the remaining entries behave much as they did before. The
 //! [subject](crate::campaign::subject::Shrink::shrink) says which candidates there are.
 
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -188,11 +187,6 @@ pub(crate) struct Progress {
     reruns: u32,
     steps: u64,
 }
-
-// Released programs may count on these, which the compiler does not derive for all the fields. A
-// candidate's run that panics leaves the best schedule as it was.
-impl<S: UnwindSafe> UnwindSafe for Shrinker<S> {}
-impl<S: RefUnwindSafe> RefUnwindSafe for Shrinker<S> {}
 
 impl<S: Schedule> Shrinker<S> {
     /// Returns whether the original schedule has failed again, and has left room for other runs.

@@ -2,7 +2,6 @@
 //!
 //! A repro file holds the explicit schedule, so it replays even if the generators change.
 
-mod deprecated;
 mod references;
 
 use std::borrow::Cow;
@@ -15,8 +14,6 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-#[expect(deprecated, reason = "the released names stay")]
-pub use self::deprecated::{parse, read, to_text};
 use self::references::SecretSources;
 use super::subject::Store;
 use super::{Failure, RunName};

@@ -21,8 +21,6 @@ use quorate_linux::host_files::head_of;
 pub use self::machine::Difference;
 pub use self::pack::{Allowed, Packed, try_pack};
 pub use self::unpack::{Unpacked, try_unpack};
-#[expect(deprecated, reason = "the released names stay")]
-pub use self::{pack::pack, unpack::unpack};
 
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 const MANIFEST: &str = "manifest.json";

@@ -182,20 +182,6 @@ fn needs_credentials(files: &[PathBuf]) -> Error {
     )
 }
 
-/// Like [`try_pack`], with the error as a text.
-///
-/// # Errors
-/// Like [`try_pack`].
-#[deprecated(note = "use `try_pack`")]
-pub fn pack(
-    plan: &Plan,
-    violation: Option<&str>,
-    program: &Program,
-    to: &Path,
-) -> Result<Packed, String> {
-    try_pack(plan, violation, program, &Allowed::default(), to).map_err(|error| error.to_string())
-}
-
 /// What goes into an archive.
 struct Contents {
     /// The manifest and the repro file come first.

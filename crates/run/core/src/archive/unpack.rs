@@ -88,15 +88,6 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
     })
 }
 
-/// Like [`try_unpack`], with the error as a text.
-///
-/// # Errors
-/// Like [`try_unpack`].
-#[deprecated(note = "use `try_unpack`")]
-pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
-    try_unpack(archive, folder).map_err(|error| error.to_string())
-}
-
 /// The packer has let these files go to the receiver, but not to all who read the replay's results.
 fn learn_secrets(manifest: &Manifest, host: &CopiedHost) {
     for path in manifest.included.iter().filter(|it| host.files.get(*it).is_some_and(|it| it.1)) {

@@ -2,7 +2,6 @@
 
 use std::any::Any;
 use std::fmt::Debug;
-use std::panic::RefUnwindSafe;
 use std::path::Path;
 
 use quorate_engine::campaign::Fork;
@@ -12,7 +11,7 @@ use super::Cluster;
 use crate::plan::{Plan, Project};
 
 /// Draws the plans of a cluster. The cluster's clones and a campaign's jobs share it.
-pub trait Planner: Any + Debug + Send + Sync + RefUnwindSafe {
+pub trait Planner: Any + Debug + Send + Sync {
     /// Begins with `Cluster::draw_plan`, and changes what the description cannot say.
     fn draw(&self, cluster: &Cluster, seed: Seed) -> Plan;
 

@@ -2,7 +2,6 @@
 
 use std::any::Any;
 use std::fmt::Debug;
-use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use dyn_clone::DynClone;
 use quorate_engine::Seed;
@@ -15,7 +14,7 @@ use super::inherited_variables::InheritedVariables;
 use crate::workloads::maelstrom::{FiguresLog, Workload};
 
 /// The part of a plan that belongs to its front end. A replay needs nothing else of that.
-pub trait FrontEnd: DynClone + DynEq + Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
+pub trait FrontEnd: DynClone + DynEq + Debug + Send + Sync {
     /// The lifecycle, the clients and the rules of a new run.
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     fn set_up(&self, plan: &Plan) -> RunSetup;

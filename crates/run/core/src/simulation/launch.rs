@@ -260,7 +260,7 @@ fn has_invalid_history(run: &Simulation<'_>) -> bool {
 ///
 /// # Errors
 /// Why the plan cannot be run or gdb cannot be served, and what to do.
-pub fn try_debug(
+pub fn debug(
     plan: &Plan,
     time: Option<WorldTime>,
     process: Option<&str>,
@@ -312,7 +312,7 @@ fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) -> Option<Outcome> {
 ///
 /// # Errors
 /// Why it cannot, and what to do.
-pub fn try_check_machine() -> Result<(), Error> {
+pub fn check_machine() -> Result<(), Error> {
     host_check::require(host_check::new_plans_hide_host())
 }
 

@@ -24,7 +24,7 @@ const MAX_QUEUED_LINES: usize = 256;
 ///
 /// # Errors
 /// Why the plan cannot be run or has no such process, and what to do.
-pub fn try_strace(
+pub fn run_with_strace(
     plan: &Plan,
     options: &StraceOptions,
     print: impl FnMut(StraceLine) -> ControlFlow<()>,

@@ -48,7 +48,7 @@ impl Run {
 ///
 /// # Errors
 /// Always, on this system.
-pub fn try_check_machine() -> Result<(), Error> {
+pub fn check_machine() -> Result<(), Error> {
     Err(unsupported())
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn coverage_of(_: &Path, _: &dyn Fn(u64) -> bool) -> Option<Coverage>
 ///
 /// # Errors
 /// Always, on this system.
-pub fn try_strace(
+pub fn run_with_strace(
     _: &Plan,
     _: &crate::plan::strace_options::StraceOptions,
     _: impl FnMut(quorate_linux::strace_line::StraceLine) -> std::ops::ControlFlow<()>,
@@ -119,7 +119,7 @@ pub(crate) fn source_coverage(_: &Path, _: &LineHits) -> SourceCoverage {
 ///
 /// # Errors
 /// Always, on this system.
-pub fn try_debug(
+pub fn debug(
     _: &Plan,
     _: Option<WorldTime>,
     _: Option<&str>,

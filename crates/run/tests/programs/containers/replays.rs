@@ -77,7 +77,7 @@ fn an_archive_has_what_was_read_of_images_and_bound_folders() {
     assert_eq!(output(&replayed), ["image", "image", "volume", "bound", names]);
     assert_eq!(replayed.trace_hash, packed.outcome.trace_hash);
     // The cache would have had this file.
-    plan.try_run_until(WorldTime::from_nanos(u64::MAX), out.path()).unwrap();
+    plan.run_until(WorldTime::from_nanos(u64::MAX), out.path()).unwrap();
     assert_eq!(out.path().join("app/volumes/state/deep").read_dir().unwrap().count(), 0);
 }
 
@@ -111,7 +111,7 @@ fn a_repro_names_its_image_by_digest_and_has_no_path_of_the_cache() {
 
 fn a_stopped_run_leaves_its_volumes_and_what_it_wrote_to_bound_folders() {
     let [project, out] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    plan_in(project.path()).try_run_until(WorldTime::from_nanos(u64::MAX), out.path()).unwrap();
+    plan_in(project.path()).run_until(WorldTime::from_nanos(u64::MAX), out.path()).unwrap();
     let volumes = out.path().join("app/volumes");
     let texts = ["state/seed", "state/deep/unread", "bound/new", "bound/read"]
         .map(|name| fs::read_to_string(volumes.join(name)).unwrap_or_default());

@@ -114,7 +114,7 @@ fn build(
     args: &TestArgs,
     output: &Output,
 ) -> Result<Vec<Cluster>, Error> {
-    quorate_run_core::try_check_machine()?;
+    quorate_run_core::check_machine()?;
     let campaign = CampaignSettings { command: Some(command.to_vec()), ..Default::default() };
     let line = Vec::from_iter(command.iter().map(shell_word)).join(" ");
     output.message(format_args!("verifying with: {line}"));

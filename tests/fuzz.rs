@@ -14,11 +14,10 @@ use quorate_history::program_name;
 use quorate_sim::Seed;
 use quorate_sim::campaign::{Batch, CampaignOptions, Ended, Failed, Finding, Shard};
 use quorate_sim::cluster::FailureKind;
-use quorate_sim::engine::campaign::investigate_failure;
+use quorate_sim::engine::campaign::{Program, ShrinkLimits, investigate_failure};
 use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_sim::repro::{Program, load_steered};
+use quorate_sim::repro::load_steered;
 use quorate_sim::scenario::Scenario;
-use quorate_sim::shrink::ShrinkLimits;
 
 /// The program's allocator, with which schedules take a tenth less time.
 #[global_allocator]

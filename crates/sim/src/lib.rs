@@ -2,7 +2,7 @@
 //!
 //! The [`engine`] owns time, randomness, the network, the disks and the faults. A [`scenario`] and a
 //! seed [`generate`] a [`schedule`], and [`cluster::run`] executes it. A [`campaign`] runs many
-//! seeds; [`shrink`], [`chronicle`], [`repro`] and [`artifacts`] reduce and report a failure.
+//! seeds, and the engine shrinks a failure, and writes its [`repro`] file and its [`chronicle`].
 //!
 //! This crate has the files and the draws that come before and after a run. The run itself is in
 //! `quorate-sim-cluster`, and the drills of single components are in `quorate-member-drills`. A workload, such
@@ -12,13 +12,11 @@
 //! A run is a function of its schedule: nothing inside reads a clock, starts a thread or touches a
 //! file.
 
-pub mod artifacts;
 pub mod campaign;
 pub mod cluster;
 mod generate;
 pub mod repro;
 pub mod scenario;
-pub mod shrink;
 
 pub use quorate_sim_cluster::{chronicle, schedule};
 

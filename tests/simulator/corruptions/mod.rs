@@ -12,7 +12,7 @@ use std::sync::Arc;
 use quorate_checker::{Options, Random, Verdict, certify, check};
 use quorate_history::{Certificate, History};
 use quorate_sim::cluster::{self, RunOptions};
-use quorate_sim::repro::Repro;
+use quorate_sim::engine::campaign::repro;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
 use quorate_testing::size;
@@ -137,7 +137,7 @@ fn named(name: &str) -> Corruption {
 /// The history of such a run has so many writes of unknown outcome that a search through them
 /// reaches its limit.
 fn assert_refuted(repro: &str, corruption: Corruption) {
-    let Repro { schedule, .. } = Repro::parse("repro.toml", repro).expect("it is a repro file");
+    let schedule = Arc::new(repro::decode("repro.toml", repro).expect("it is a repro file").0);
     let outcome = cluster::run(&schedule, RunOptions::default()).expect("it is possible");
     let subject = EditableHistory::of(&outcome.history);
     let mut random = Random::new(schedule.seed.0);

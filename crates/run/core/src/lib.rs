@@ -1,4 +1,4 @@
-//! Runs unchanged Linux programs under a seed. Others use it through `quorate-run`.
+//! Runs unchanged Linux programs under a seed.
 //!
 //! A front end describes a [`Cluster`], a seed draws a [`Plan`] from it, and the plan runs. Each
 //! module imports only those below it:

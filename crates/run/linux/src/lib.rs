@@ -3,7 +3,7 @@
 //!
 //! The caller configures a kernel, starts commands on its machines through a supervisor, and gets
 //! notices of what they do. What the commands are for, and when faults strike, is up to the caller.
-//! Only the crates of `quorate-run` use this crate, and its API may change with any release.
+//! Only the crates beside it in `crates/run` use this crate.
 //!
 //! | module | job |
 //! | --- | --- |

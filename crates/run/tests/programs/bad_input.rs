@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use crate::simulated_linux::script;
 use crate::{cluster, run, tests};

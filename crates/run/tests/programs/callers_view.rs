@@ -9,8 +9,8 @@ use libtest_mimic::Trial;
 use quorate_engine::campaign::Program;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::{Nanos, Seed};
-use quorate_run::Cluster;
-use quorate_run::archive::{Allowed, try_pack, try_unpack};
+use quorate_run_core::Cluster;
+use quorate_run_core::archive::{Allowed, try_pack, try_unpack};
 use quorate_run_test::{Settings, prepare};
 
 use crate::writable_layer::folder_made_by;

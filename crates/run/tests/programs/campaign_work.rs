@@ -8,7 +8,7 @@ use quorate_engine::campaign::{
     ANSWERED, Batch, CampaignOptions, Counter, FailureKind, RunName, Shard, Standing,
 };
 use quorate_engine::{Nanos, Seed};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use crate::search::search;
 use crate::{cluster, run, tests};
@@ -121,7 +121,7 @@ fn the_library_gives_the_assurance_of_a_pass() {
             max_failures: NonZeroUsize::MIN,
         };
         let (report, assurance) =
-            quorate_run::run_campaign(&options, &false.into(), &mut |_, _| {}).unwrap();
+            quorate_run_core::run_campaign(&options, &false.into(), &mut |_, _| {}).unwrap();
         assert_eq!((report.total().seeds, report.failed()), (2, 0));
         assurance.standing()
     };

@@ -8,7 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{Found, Program, ShrinkLimits, investigate_failure, repro};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 
 use crate::{cluster, run, tests};
 

@@ -6,7 +6,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Describe as _, RunFor, Schedule as _, Subject as _};
 use quorate_engine::campaign::{Outcome, Search, shrink_schedule};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 
 use crate::processes_and_processor::compile;
 use crate::search::search;

@@ -91,7 +91,7 @@ fn a_fault_kills_one_program_of_a_machine() {
 }
 
 /// A register whose server runs beside another program.
-fn beside_another(mistake: &str, before: &str, faults: &str) -> quorate_run::Cluster {
+fn beside_another(mistake: &str, before: &str, faults: &str) -> quorate_run_core::Cluster {
     cluster(&format!(
         "length = '5s'\nrecovery_timeout = '9s'\n\
          [nodes]\ncommand = '{before} {{quorate}} @register {mistake} & sleep 999 & wait'\n\

@@ -13,7 +13,7 @@ use quorate_engine::campaign::subject::{
     RunFor, Schedule as _, Shrink as _, Store as _, Subject as _,
 };
 use quorate_engine::campaign::{repro, shrink_schedule};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 use serde_json::{Value, json};
 
 use crate::sample_store::{ask, connect};

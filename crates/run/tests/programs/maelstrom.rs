@@ -9,7 +9,7 @@ use quorate_engine::campaign::subject::{
 };
 use quorate_engine::campaign::{Failure, FailureKind, Outcome, repro, shrink_schedule};
 use quorate_history::{EventKind, Step};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 
 use crate::{cluster, run, test, tests};
 

@@ -67,7 +67,10 @@ use libtest_mimic::{Arguments, Trial};
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{Mark, MarkKind, Outcome, Shrunk, repro};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
+// A front end registers its table of repro files by being linked.
+use quorate_run_crash as _;
+use quorate_run_test as _;
 use quorate_testing::need;
 
 fn main() {
@@ -94,7 +97,7 @@ fn main() {
             containers::restart_with_own_cache(&arguments[1..])
         }
         _ => {
-            let ptrace = quorate_run::check_machine()
+            let ptrace = quorate_run_core::check_machine()
                 .or_else(|reason| need(&format!("ptrace: {reason}"), false));
             let tests = [
                 planted_mistakes::tests(),

@@ -8,7 +8,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{Outcome, repro};
 use quorate_linux::host_check;
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 use quorate_testing::seccomp::{Errno, Profile, Sysno};
 use quorate_testing::{need, require};
 

@@ -8,7 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Describe as _, Subject as _};
 use quorate_engine::campaign::{Outcome, shrink_schedule};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 use tempfile::TempDir;
 
 use crate::{cluster, output, run, tests};

@@ -8,7 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Shrink as _, Subject as _};
 use quorate_engine::campaign::{FailureKind, shrink_schedule};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use crate::{assert_replays_from_its_file, cluster, run, test, tests};
 

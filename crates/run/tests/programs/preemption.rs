@@ -7,7 +7,7 @@ use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_engine::campaign::{repro, shrink_schedule};
 use quorate_engine::{Nanos, Seed};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 use quorate_run_test::{Settings, prepare};
 
 use crate::processes_and_processor::compile;

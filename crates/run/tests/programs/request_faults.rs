@@ -7,7 +7,7 @@ use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::{Describe as _, Subject as _};
 use quorate_engine::campaign::{Outcome, shrink_schedule};
 use quorate_engine::trace::Answer;
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use crate::processes_and_processor::compile;
 use crate::search::search;

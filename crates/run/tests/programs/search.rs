@@ -13,7 +13,7 @@ use quorate_engine::campaign::{
     Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Found, Report, Search, Searches, Shard,
     shrink_schedule,
 };
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 
 use crate::processes_and_processor::compile;
 use crate::{assert_replays_from_its_file, cluster, run, tests};

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::repro;
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 
 use crate::tests;
 

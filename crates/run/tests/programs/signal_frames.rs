@@ -8,7 +8,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::repro;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subject as _};
 use quorate_linux::processor_features::ProcessorFeatures;
-use quorate_run::Plan;
+use quorate_run_core::Plan;
 
 use crate::processes_and_processor::compile;
 use crate::simulated_linux::{printed, script};

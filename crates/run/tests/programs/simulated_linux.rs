@@ -6,7 +6,7 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::{Seed, WorldTime};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use crate::{cluster, output, run, test, tests};
 

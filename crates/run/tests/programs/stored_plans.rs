@@ -5,7 +5,7 @@ use std::path::Path;
 use libtest_mimic::Trial;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::{Seed, document};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 
 pub(crate) fn tests() -> Vec<Trial> {
     crate::tests![a_plan_gets_the_front_end_of_its_only_table, a_mistake_is_reported_at_its_line]

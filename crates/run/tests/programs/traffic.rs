@@ -10,7 +10,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Schedule as _, Subject as _};
 use quorate_engine::campaign::{Outcome, RunOptions};
 use quorate_engine::trace::{Answer, Exchange};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use crate::{cluster, run, tests};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 use tempfile::TempDir;
 
 use crate::{output, run, tests};

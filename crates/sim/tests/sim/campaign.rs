@@ -230,7 +230,7 @@ fn campaigns_of_different_scenarios_of_one_name_do_not_add_up() {
 mod records {
     use std::fs;
 
-    use quorate_sim::repro::Program;
+    use quorate_sim::engine::campaign::Program;
 
     use super::*;
 

@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use quorate_sim::campaign::Found;
 use quorate_sim::cluster::{self, RunOptions};
-use quorate_sim::engine::campaign::investigate_failure;
+use quorate_sim::engine::campaign::{Program, ShrinkLimits, investigate_failure, repro};
 use quorate_sim::engine::campaign::subject::Describe as _;
-use quorate_sim::repro::{Program, Repro};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::ClientPlan;
-use quorate_sim::shrink::ShrinkLimits;
 use quorate_sim::{Seed, generate};
 use serde_json::Value;
 
@@ -31,9 +29,10 @@ fn a_failure_leaves_files_that_replay_and_can_be_read() {
         .expect("the files can be written");
     assert_eq!(report.artifacts.directory, out.path().join("smoke-5"));
     for path in [&report.artifacts.repro, &report.artifacts.repro_full] {
-        let repro = Repro::read(path).expect("it was just written");
-        let replay = repro.replay("x", RunOptions::default()).expect("it is possible");
-        assert!(replay.same_violation && replay.same_trace, "{}", path.display());
+        let (schedule, expected) = repro::load(path).expect("it was just written");
+        let replay = cluster::run(&Arc::new(schedule), RunOptions::default()).expect("it is valid");
+        assert_eq!(replay.failure.map(|failure| failure.violation), expected.violation);
+        assert_eq!(replay.trace_hash.to_string(), expected.trace_hash, "{}", path.display());
     }
     let history = fs::read_to_string(&report.artifacts.history).expect("it was just written");
     quorate_history::History::read(history.as_bytes()).expect("it is a history");

@@ -4,44 +4,36 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_sim::cluster::{self, RunOptions};
-use quorate_sim::repro::*;
+use quorate_sim::engine::campaign::{Expected, Program, repro};
+use quorate_sim::schedule::Schedule;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
 
-fn repro() -> Repro {
+fn recorded_run() -> (Arc<Schedule>, Expected) {
     let smoke = Scenario::find("smoke").expect("it is shipped");
     let schedule = Arc::new(generate(&smoke, Seed(11)));
     let outcome = cluster::run(&schedule, RunOptions::default()).expect("it describes a world");
-    Repro::new(&schedule, &outcome, &Program::default())
+    (schedule, Expected::new(outcome.failure.as_ref(), outcome.trace_hash, &Program::default()))
 }
 
 #[test]
 fn a_written_repro_is_read_and_replays() {
-    let repro = repro();
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let path = directory.path().join("a/repro.toml");
-    repro.write(&path).expect("it can be written");
-    let read = Repro::read(&path).expect("it can be read");
-    assert_eq!(read, repro);
-    let replay = read.replay("repro.toml", RunOptions::default()).expect("it is possible");
-    assert!(replay.same_violation && replay.same_trace);
-}
-
-#[test]
-fn a_replay_reports_that_it_differs_from_the_recorded_run() {
-    let mut repro = repro();
-    repro.expected.violation = Some("ElectionSafety".to_owned());
-    repro.expected.trace_hash = "0000000000000000".to_owned();
-    let replay = repro.replay("repro.toml", RunOptions::default()).expect("it is possible");
-    assert!(!replay.same_violation && !replay.same_trace);
+    let (schedule, expected) = recorded_run();
+    let text = repro::encode(&*schedule, &expected);
+    let (read, read_expected) = repro::decode::<Schedule>("repro.toml", &text).expect("it is valid");
+    assert_eq!((&read, &read_expected), (&*schedule, &expected));
+    let replay = cluster::run(&Arc::new(read), RunOptions::default()).expect("it is possible");
+    assert_eq!(replay.failure.map(|failure| failure.violation), expected.violation);
+    assert_eq!(replay.trace_hash.to_string(), expected.trace_hash);
 }
 
 #[test]
 fn another_format_a_wrong_field_and_a_missing_file_are_refused_with_a_remedy() {
-    let text = repro().to_text();
+    let (schedule, expected) = recorded_run();
+    let text = repro::encode(&*schedule, &expected);
     let error = |from: &str, to: &str| {
         assert!(text.contains(from), "{from}");
-        Repro::parse("r.toml", &text.replacen(from, to, 1)).expect_err(to).to_string()
+        repro::decode::<Schedule>("r.toml", &text.replacen(from, to, 1)).expect_err(to).to_string()
     };
     assert_eq!(
         error("format = 1", "format = 7"),
@@ -55,14 +47,13 @@ fn another_format_a_wrong_field_and_a_missing_file_are_refused_with_a_remedy() {
     );
     let misspelt = error("heal_at_ns", "heal_at");
     assert!(misspelt.contains("did you mean 'heal_at_ns'?"), "{misspelt}");
-    let missing = Repro::read(Path::new("no/such.toml")).expect_err("there is none").to_string();
+    let missing = repro::load::<Schedule>(Path::new("no/such.toml")).expect_err("there is none").to_string();
     assert!(missing.starts_with("no/such.toml: the repro file cannot be read"), "{missing}");
 }
 
 #[test]
 fn an_impossible_schedule_is_refused_when_it_is_run() {
-    let mut repro = repro();
-    Arc::make_mut(&mut repro.schedule).cluster.members = 0;
-    let error = repro.replay("r.toml", RunOptions::default()).expect_err("nobody is there");
-    assert!(error.to_string().starts_with("r.toml: the schedule is not possible: "), "{error}");
+    let (mut schedule, _) = recorded_run();
+    Arc::make_mut(&mut schedule).cluster.members = 0;
+    cluster::run(&schedule, RunOptions::default()).expect_err("nobody is there");
 }

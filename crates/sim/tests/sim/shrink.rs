@@ -6,7 +6,7 @@ use quorate_sim::cluster::{self, Outcome, RunOptions};
 use quorate_sim::engine::{Fault, Nanos, NodeId, Noise, ScheduledFault, WorldTime};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::Schedule;
-use quorate_sim::shrink::*;
+use quorate_sim::engine::campaign::{ShrinkLimits, shrink_schedule};
 use quorate_sim::{Seed, generate};
 
 fn run(schedule: &Schedule) -> Outcome {
@@ -45,7 +45,7 @@ fn the_fault_that_matters_stays_and_the_others_go() {
     let failure = run(&schedule).failure.expect("the budget is too small");
     assert_eq!(failure.violation, "EventBudget");
     let limits = ShrinkLimits { reruns: 100, ..ShrinkLimits::default() };
-    let shrunk = shrink(&schedule, &failure, limits).expect("it fails again");
+    let shrunk = shrink_schedule(&schedule, &failure, limits).expect("it fails again");
     assert!(shrunk.reruns <= 100);
     let kinds: Vec<&str> = shrunk.schedule.faults.iter().map(|fault| fault.fault.kind()).collect();
     assert_eq!(kinds, ["noise"]);
@@ -60,8 +60,8 @@ fn a_schedule_that_passes_is_not_shrunk() {
     let (mut schedule, _) = storm();
     let failure = run(&schedule).failure.expect("the budget is too small");
     schedule.phases.event_budget *= 2;
-    let error = shrink(&schedule, &failure, ShrinkLimits::default()).expect_err("it passes");
-    assert!(error.contains("does not fail with EventBudget"), "{error}");
+    let shrunk = shrink_schedule(&schedule, &failure, ShrinkLimits::default()).expect("it runs");
+    assert!(shrunk.failure.is_nondeterminism(), "{}", shrunk.failure);
 }
 
 #[test]
@@ -69,5 +69,5 @@ fn the_shrinker_begins_no_rerun_beyond_its_limit() {
     let (schedule, _) = storm();
     let failure = run(&schedule).failure.expect("the budget is too small");
     let limits = ShrinkLimits { reruns: 3, ..ShrinkLimits::default() };
-    assert_eq!(shrink(&schedule, &failure, limits).expect("it fails again").reruns, 3);
+    assert_eq!(shrink_schedule(&schedule, &failure, limits).expect("it fails again").reruns, 3);
 }

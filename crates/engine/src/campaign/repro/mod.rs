@@ -150,28 +150,17 @@ pub enum ReproError {
     /// The file is not a valid repro file.
     #[error(transparent)]
     Invalid(#[from] DocumentError),
-    /// The schedule cannot be run.
-    Impossible {
-        /// The file.
-        file: String,
-        /// The mistake in the schedule.
-        reason: String,
-    },
 }
 
 impl ReproError {
     fn to_user_error(&self) -> quorate_history::Error {
-        let (what, remedy) = match self {
-            ReproError::Unreadable { file, source } => (
+        match self {
+            ReproError::Unreadable { file, source } => quorate_history::Error::with_remedy(
                 format!("{file}: the repro file cannot be read: {source}"),
                 "check the path and its permissions",
             ),
-            ReproError::Impossible { file, reason } => {
-                (format!("{file}: the schedule is not possible: {reason}"), "correct it there")
-            }
-            ReproError::Invalid(error) => return error.clone().into(),
-        };
-        quorate_history::Error::with_remedy(what, remedy)
+            ReproError::Invalid(error) => error.clone().into(),
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use libtest_mimic::Trial;
 use quorate_engine::campaign::shrink_schedule;
 use quorate_engine::campaign::subject::{Describe as _, Subject as _};
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use super::compose_in;
 use crate::request_faults::PROGRAM as SHOP_AND_BANK;

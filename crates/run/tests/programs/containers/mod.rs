@@ -24,7 +24,7 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::Outcome;
-use quorate_run::{Cluster, ComposeFiles, ImageSources};
+use quorate_run_core::{Cluster, ComposeFiles, ImageSources};
 
 /// The settings of a short run without faults.
 const CALM: &str = "x-quorate: {length: 100ms, settle: 100ms, faults: {}, leave_out: [stall]}";

@@ -11,8 +11,8 @@ use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _, Subje
 use quorate_engine::campaign::{Expected, Program, repro};
 use quorate_engine::{Seed, WorldTime};
 use quorate_image::testing::TestImage;
-use quorate_run::Plan;
-use quorate_run::archive::{Allowed, try_pack, try_unpack};
+use quorate_run_core::Plan;
+use quorate_run_core::archive::{Allowed, try_pack, try_unpack};
 
 use super::{compose_in, output_in};
 use crate::output;

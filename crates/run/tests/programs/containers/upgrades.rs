@@ -8,8 +8,8 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Program;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
-use quorate_run::archive::{Allowed, try_pack, try_unpack};
-use quorate_run::{Cluster, ComposeFiles, ImageSources};
+use quorate_run_core::archive::{Allowed, try_pack, try_unpack};
+use quorate_run_core::{Cluster, ComposeFiles, ImageSources};
 use quorate_testing::{need_programs, require};
 use tempfile::TempDir;
 

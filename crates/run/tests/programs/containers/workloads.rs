@@ -6,7 +6,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Shrink as _, Subject as _};
 use quorate_image::testing::TestImage;
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 
 use super::{assert_fails, compose_in, output_in, output_of, run_in};
 

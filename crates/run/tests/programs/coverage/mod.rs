@@ -4,7 +4,7 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::SourceFile;
-use quorate_run::Cluster;
+use quorate_run_core::Cluster;
 use quorate_testing::{need_programs, require};
 
 use crate::interleavings::test_of;

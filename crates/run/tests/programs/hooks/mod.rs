@@ -7,7 +7,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Nanos;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Found, shrink_schedule};
-use quorate_run::{Cluster, Plan};
+use quorate_run_core::{Cluster, Plan};
 use quorate_run_test::deciding_switches;
 use quorate_testing::{NotRun, need, need_programs, require};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use libtest_mimic::Trial;
 use quorate_engine::campaign::repro;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_run::Plan;
+use quorate_run_core::Plan;
 use quorate_testing::{need, need_programs, require};
 
 const STORED_RUN: &str = include_str!("repro.toml");

@@ -6,7 +6,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::campaign::{Outcome, ShrinkLimits, shrink_schedule};
-use quorate_run::Plan;
+use quorate_run_core::Plan;
 use quorate_testing::{need_programs, require};
 use tempfile::TempDir;
 

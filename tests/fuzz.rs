@@ -14,8 +14,8 @@ use quorate_history::program_name;
 use quorate_sim::Seed;
 use quorate_sim::campaign::{Batch, CampaignOptions, Ended, Failed, Finding, Shard};
 use quorate_sim::cluster::FailureKind;
-use quorate_sim::engine::campaign::{Program, ShrinkLimits, investigate_failure};
 use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _};
+use quorate_sim::engine::campaign::{Program, ShrinkLimits, investigate_failure};
 use quorate_sim::repro::load_steered;
 use quorate_sim::scenario::Scenario;
 

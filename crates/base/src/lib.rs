@@ -6,10 +6,12 @@
 //! | [`spelling`] | the name that a user may have meant |
 //! | [`units`], [`counts`] | durations, sizes and numbers of things as text |
 //! | [`user_text`], [`program_name`] | the commands that a message names |
+//! | [`advice`] | the settings that a message names, as flags or as the methods of a test |
 //! | [`files`], [`encoding`] | text files as editors save them |
 //! | [`secrets`] | the values that no saved or printed text may have |
 //! | [`stopwatch`], `cancellation`, [`cgroup`] | the real time and the memory that work may take |
 
+pub mod advice;
 mod cancellation;
 pub mod cgroup;
 pub mod counts;

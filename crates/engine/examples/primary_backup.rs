@@ -124,7 +124,7 @@ fn fuzz() -> Fuzz<PrimaryBackup> {
 fn main() {
     // In a test: `fuzz().run(1_000)`, which says more.
     let found = fuzz().find(1, 1_000).expect("the mistake shows in one seed of a thousand");
-    println!("seed {}: {}", found.seed, found.failure.message);
+    println!("seed {}: {}", found.seed, found.failure);
     println!("{} of {} faults are enough:", found.plan.faults.len(), found.faults);
     found.plan.faults.iter().for_each(|fault| println!("  {fault}"));
 }
@@ -132,7 +132,7 @@ fn main() {
 #[test]
 fn one_fault_is_enough_to_see_the_mistake() {
     let found = fuzz().find(1, 1_000).expect("it is there");
-    assert!(found.failure.message.ends_with("linearizability"), "{found:?}");
+    assert_eq!(found.failure.violation, "linearizability", "{found:?}");
     assert_eq!(found.plan.faults.len(), 1, "{found:?}");
     assert_eq!(fuzz().find(found.seed, 1).expect("the same again").plan, found.plan);
 }

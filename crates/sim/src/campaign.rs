@@ -1,6 +1,5 @@
 //! Makes a [`Scenario`] a subject of the engine's [campaign], and names its types for scenarios.
 
-
 #[doc(hidden)]
 pub use quorate_sim_cluster::feature_pairs;
 pub use quorate_sim_cluster::{PAIR_PREFIX, pairs};

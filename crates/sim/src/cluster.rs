@@ -55,7 +55,7 @@ pub struct Outcome {
 pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, String> {
     let run = simulate(schedule, options)?;
     Ok(Outcome {
-        failure: run.failure.map(|classified| classified.failure),
+        failure: run.failure,
         trace: trace::to_lines(&run.trace),
         trace_hash: run.trace_hash,
         events: run.events,

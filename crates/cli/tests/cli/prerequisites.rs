@@ -3,6 +3,5 @@
 use quorate_testing::{NotRun, need};
 
 pub(crate) fn need_ptrace() -> Result<(), NotRun> {
-    quorate_run_core::check_machine()
-        .or_else(|reason| need(&format!("ptrace: {reason}"), false))
+    quorate_run_core::check_machine().or_else(|reason| need(&format!("ptrace: {reason}"), false))
 }

@@ -228,7 +228,7 @@ impl<'a, S: Subject> Campaign<'a, S> {
         if failure.is_hang() {
             self.has_hung = true;
             // Its job never got to an outcome, and so has named no group.
-            group = S::Schedule::group(&failure).unwrap_or_else(|| failure.signature());
+            group = S::Schedule::group(&failure).unwrap_or_else(|| failure.signature().to_string());
         }
         if let Some(index) = self.report.note(task, &failure, group) {
             return Some(Failed::Again(index));

@@ -46,8 +46,6 @@ pub use jobs::task::{Counted, RunRequest, Runner};
 pub use main_loop::Observer;
 pub use options::{Batch, CampaignOptions};
 pub use outcome::calls::{Call, CallTable};
-#[doc(hidden)]
-pub use outcome::classified_failure::ClassifiedFailure;
 pub use outcome::failure::{Failure, FailureKind};
 pub use outcome::fault_points::{Aim, PointCounts, PointsOfRun};
 #[doc(hidden)]
@@ -60,13 +58,14 @@ pub use outcome::inherited::Inherited;
 #[doc(hidden)]
 pub use outcome::mark::{Mark, MarkKind};
 #[doc(hidden)]
-pub use outcome::signature::{Case, Signature};
+pub use outcome::signature::Case;
+pub use outcome::signature::Signature;
 pub use outcome::{
     ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions,
     STAYED_DOWN, UNDECIDED, owned_names,
 };
 #[doc(hidden)]
-pub use outcome::{CutShort, FailureNotes, Visited};
+pub use outcome::{CutShort, Visited};
 pub use quorate_coverage::{BranchPoint, Coverage, Feature, FeatureKind, MAX_VALUES};
 #[doc(hidden)]
 pub use quorate_coverage::{

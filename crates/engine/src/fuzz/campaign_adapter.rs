@@ -10,14 +10,16 @@ use quorate_history::{Error, OperationId};
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::subject::{self, Describe, RunFor, Schedule, Shrink, Store};
-use crate::campaign::{self, Expected, FailureKind, Limits, RunOptions, ShrinkLimits, Shrinker};
+use crate::campaign::{
+    self, Expected, Failure, FailureKind, Limits, RunOptions, ShrinkLimits, Shrinker,
+};
 use crate::{ScheduledFault, Seed, WorldTime, minimize};
 
 /// A failure that needs two messages to coincide may need another noise seed once there are fewer
 /// faults.
 const NOISE_SEEDS_PER_CANDIDATE: u64 = 8;
-/// The [`violation`](campaign::Failure::violation) that a user's judge reports.
-pub(super) const JUDGE: &str = "Judge";
+/// The [`violation`](Failure::violation) that a user's judge reports.
+const JUDGE: &str = "Judge";
 
 /// A system that can be fuzzed: a [`Plan`] decides each of its runs.
 pub trait Subject: Sync {
@@ -29,8 +31,8 @@ pub trait Subject: Sync {
 }
 
 /// A failure that a user's judge has found.
-pub(super) fn of_judge(message: String) -> campaign::Failure {
-    campaign::Failure::new(FailureKind::History, JUDGE, "the run's judge accepts it", message)
+pub(super) fn of_judge(message: String) -> Failure {
+    Failure::new(FailureKind::History, JUDGE, "the run's judge accepts it", message)
 }
 
 /// The complete input of a run.
@@ -44,35 +46,9 @@ pub struct Plan {
     pub faults: Vec<ScheduledFault>,
 }
 
-/// How a run failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// The kind of failure.
-    pub kind: Kind,
-    /// A description of the failure.
-    pub message: String,
-    /// When it happened; `None` if only the whole history shows it.
-    pub at: Option<WorldTime>,
-    /// The operations that show it.
-    pub operations: Vec<OperationId>,
-}
-
-/// Kinds of failures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// [`System::observe`](crate::System::observe) reported a violation, or two runs of the plan
-    /// differed.
-    Invariant,
-    /// The system panicked.
-    Panic,
-    /// The run used up its budget of events, as in a message storm.
-    Storm,
-    /// No store could have given the clients' history.
-    History,
-}
-
 /// A failing seed after shrinking.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Found {
     /// The seed that failed.
     pub seed: u64,
@@ -82,6 +58,8 @@ pub struct Found {
     pub plan: Plan,
     /// The failure of that plan.
     pub failure: Failure,
+    /// The operations that refute its history.
+    pub refuting: Vec<OperationId>,
 }
 
 impl Plan {
@@ -91,24 +69,6 @@ impl Plan {
         let end =
             |it: &ScheduledFault| it.at.saturating_add(it.fault.duration().unwrap_or_default());
         self.faults.iter().map(end).max().unwrap_or(WorldTime::ZERO)
-    }
-}
-
-impl Failure {
-    /// `None` for an undecided history, which is no failure of the system.
-    pub(super) fn of(failure: campaign::Failure, operations: Vec<OperationId>) -> Option<Failure> {
-        let campaign::Failure { kind, violation, mut message, at, .. } = failure;
-        let kind = match kind {
-            FailureKind::Undecided => return None,
-            FailureKind::Invariant | FailureKind::Liveness => Kind::Invariant,
-            FailureKind::Panic => Kind::Panic,
-            FailureKind::Storm => Kind::Storm,
-            FailureKind::History => Kind::History,
-        };
-        if kind == Kind::History && violation != JUDGE {
-            message = format!("{message}: {violation}");
-        }
-        Some(Failure { kind, message, at: (kind != Kind::History).then_some(at), operations })
     }
 }
 

@@ -42,10 +42,10 @@ use std::time::Duration;
 use quorate_checker::isolation;
 use quorate_history::{Consistency, History};
 
-pub use self::campaign_adapter::{Failure, Found, Kind, Plan, Subject};
+pub use self::campaign_adapter::{Found, Plan, Subject};
 pub use self::faults::{FaultMix, draw as draw_faults};
 pub use self::test_runner::{find, run};
-use crate::campaign::{self, ClassifiedFailure, FailureKind, RunOptions};
+use crate::campaign::{self, Failure, FailureKind, RunOptions};
 use crate::nemesis::EVENT_BUDGET;
 pub use crate::nemesis::FaultKind;
 use crate::{
@@ -244,10 +244,8 @@ impl<S: System<Violation: Display>> Fuzz<S> {
         let world = World::with_faults(&config, (self.build)(self), &plan.faults, wants_trace);
         let mut world = world.unwrap_or_else(|error| panic!("the plan does not fit: {error}"));
         let mut has_booted = false;
-        let name = |violation: S::Violation| {
-            ClassifiedFailure::of_user(campaign::Failure::of_invariant(violation.to_string()))
-        };
-        let failure = ClassifiedFailure::of_phase(&mut world, name, |world| {
+        let name = |violation: S::Violation| Failure::of_invariant(violation.to_string());
+        let failure = Failure::of_phase(&mut world, name, |world| {
             let end = FaultMix::end(self.lasts);
             for until in [WorldTime::ZERO, end, WorldTime::ZERO + self.lasts] {
                 world.run_until(until)?;
@@ -286,10 +284,8 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
             let wrong = self.judges.iter().find_map(|judge| {
                 let system = system();
                 match panics::catch_with_place(|| judge(system)) {
-                    Ok(judged) => {
-                        judged.err().map(campaign_adapter::of_judge).map(ClassifiedFailure::of_user)
-                    }
-                    Err(panic) => Some(ClassifiedFailure::of_panic(panic)),
+                    Ok(judged) => judged.err().map(campaign_adapter::of_judge),
+                    Err(panic) => Some(Failure::of_caught_panic(panic)),
                 }
             });
             if let Some(wrong) = wrong {

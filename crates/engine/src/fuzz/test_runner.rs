@@ -16,7 +16,7 @@ use quorate_history::user_text::printable;
 use quorate_judge::text::plural;
 
 use super::campaign_adapter::{Test, TestPlan};
-use super::{Failure, Found, Subject};
+use super::{Found, Subject};
 use crate::campaign::subject::{RunFor, Schedule as _, Shrink as _, Subject as _};
 use crate::campaign::{self, Program, Report, ShrinkLimits};
 use crate::{Seed, document, files};
@@ -98,7 +98,8 @@ pub fn find(
         seed: schedule.seed.0,
         faults: schedule.faults().len(),
         plan: shrunk.schedule.plan.clone(),
-        failure: Failure::of(shrunk.failure, shrunk.outcome.refuting)?,
+        failure: shrunk.failure,
+        refuting: shrunk.outcome.refuting,
     })
 }
 

@@ -71,7 +71,7 @@ impl System for Counter {
 fn a_sound_system_passes_and_a_missing_sync_is_found_without_any_fault() {
     assert!(Fuzz::of(|| Counter { syncs: true }).find(1, 50).is_none());
     let found = Fuzz::of(|| Counter { syncs: false }).find(1, 50).expect("it is found");
-    assert_eq!((found.seed, found.failure.kind), (1, Kind::Invariant));
+    assert_eq!((found.seed, found.failure.kind), (1, FailureKind::Invariant));
     assert_eq!(found.plan.faults, [], "it needs none");
 }
 

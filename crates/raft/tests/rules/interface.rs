@@ -4,8 +4,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::catch_unwind;
 
 use quorate_raft::{
-    Event, List, LogIndex, MembershipChange, NodeId, Options, Raft,
-    Restored, TimerKind,
+    Event, List, LogIndex, MembershipChange, NodeId, Options, Raft, Restored, TimerKind,
 };
 
 #[test]

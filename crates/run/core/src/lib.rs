@@ -68,7 +68,7 @@ pub use quorate_linux::places::{Access, CLOCK_READING, SourceLine, WAKE_UP};
 pub use quorate_linux::strace_line::StraceLine;
 pub use reruns::recording::{Change, Recording};
 pub use reruns::variants::{Nearby, search_variants};
-pub use simulation::{serve_as_job, check_machine, debug, run_with_strace, use_job_processes};
+pub use simulation::{check_machine, debug, run_with_strace, serve_as_job, use_job_processes};
 pub use workloads::maelstrom::{FiguresLog, RunFigures};
 
 /// What `quorate doctor` lists, and what commands warn of.

@@ -129,7 +129,9 @@ impl Lifecycle for DisturbedRun {
 
     /// Errors that a command prints after a fault are to be expected.
     fn conclude(&self, plan: &Plan, _: &Jobs, outcome: &mut Outcome) {
-        outcome.failure_notes.advice = None;
+        if let Some(failure) = &mut outcome.failure {
+            failure.known_as = None;
+        }
         outcome.add_findings(self.findings.clone());
         if let Some(report) = &self.report {
             report.add_to(outcome, plan.origin.seed);

@@ -34,8 +34,7 @@ fn count(outcome: &Outcome, name: &str) -> u64 {
 
 /// The name that a failure's report gives.
 fn advised(outcome: &Outcome) -> &str {
-    let advice = outcome.failure_notes.advice.as_ref().expect("the run fails");
-    advice.split_once("--known-failure ").unwrap().1.trim_matches('\'')
+    &outcome.failure.as_ref().expect("the run fails").known_as.as_ref().unwrap().name
 }
 
 fn a_run_goes_on_after_a_known_failure_and_finds_the_next() {

@@ -197,8 +197,8 @@ fn assert_replays_from_its_file(shrunk: &Shrunk<Plan>) {
     let text = shrunk.schedule.to_text(&expected);
     let (read, _) = repro::decode::<Plan>("repro.toml", &text).unwrap();
     let replayed = Arc::new(read).run(RunFor::Verdict).unwrap();
-    let plain = shrunk.outcome.failure_notes.untraced.as_ref().or(failure);
-    assert_eq!((replayed.failure.as_ref(), replayed.trace_hash), (plain, hash));
+    let plain = shrunk.failure.clone().untraced();
+    assert_eq!((replayed.failure, replayed.trace_hash), (Some(plain), hash));
 }
 
 /// What the programs of a run have printed.

@@ -58,7 +58,7 @@ fn each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on() {
         let expected = format!("The last errors of db:\n  | {TRACEBACK}");
         assert!(failure.message.ends_with(&expected), "{failure}");
         let untraced = Arc::new(cluster(&text).schedule(Seed(1))).run(RunFor::Verdict);
-        assert_eq!(untraced.unwrap().failure, traced.failure_notes.untraced.or(Some(failure)));
+        assert_eq!(untraced.unwrap().failure, Some(failure.untraced()));
     }
     let aborted = run(&cluster(&troubled("", &answering("nonsense"))), 1).unwrap_err();
     assert!(aborted.ends_with(&format!("The last errors of db:\n  | {TRACEBACK}")), "{aborted}");

@@ -196,10 +196,8 @@ fn a_run_can_stop_and_leave_files_and_cores() {
          [faults]",
     );
     let folder = tempfile::tempdir().unwrap();
-    let (_, cores) = cluster
-        .schedule(Seed(1))
-        .run_until(WorldTime::from_millis(2500), folder.path())
-        .unwrap();
+    let (_, cores) =
+        cluster.schedule(Seed(1)).run_until(WorldTime::from_millis(2500), folder.path()).unwrap();
     assert_eq!(std::fs::read_to_string(folder.path().join("n0/data/log")).unwrap(), "1\n2\n3\n");
     assert_eq!(cores.len(), 2, "the shell and its sleep: {cores:?}");
     for (program, core) in cores {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use quorate_drill_kit::{Component, Drill, Note, Shrunk};
 use quorate_engine::WorldTime;
-use quorate_engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
+use quorate_engine::campaign::{Case, Failure, FailureKind};
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_history::{Header, History, Recorder, Time};
 use quorate_member_drills::COMPONENTS;
@@ -38,7 +38,7 @@ pub(crate) struct Drilled {
 }
 
 pub(crate) struct FailedDrill {
-    pub(crate) failure: ClassifiedFailure,
+    pub(crate) failure: Failure,
     notes: Vec<Note>,
 }
 
@@ -94,7 +94,7 @@ impl Drills {
     }
 }
 
-fn classify(component: &Component, failure: quorate_drill_kit::Failure) -> ClassifiedFailure {
+fn classify(component: &Component, failure: quorate_drill_kit::Failure) -> Failure {
     let Component { invariant, statement, .. } = *component;
     match failure {
         quorate_drill_kit::Failure::Breach(breach) => {
@@ -103,9 +103,9 @@ fn classify(component: &Component, failure: quorate_drill_kit::Failure) -> Class
                 .in_case(Case::Named(breach.case))
         }
         quorate_drill_kit::Failure::Panic(panic) => {
-            let mut classified = ClassifiedFailure::of_panic(panic);
-            classified.failure.statement = statement.into();
-            classified
+            let mut failure = Failure::of_caught_panic(panic);
+            failure.statement = statement.into();
+            failure
         }
     }
 }

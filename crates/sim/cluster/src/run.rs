@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_checker::Verdict;
-use quorate_engine::campaign::{Case, ClassifiedFailure};
+use quorate_engine::campaign::Case;
 pub use quorate_engine::campaign::{Failure, FailureKind, RunOptions};
 use quorate_engine::{
     Counters, Nanos, NodeConfig, NodeId, NoiseSeed, Stop, TraceHash, World, WorldConfig, WorldTime,
@@ -50,7 +50,7 @@ const QUICK_CHECK_STEPS: u64 = 10_000;
 #[derive(Debug)]
 pub struct Run {
     /// The run's failure, if it has one.
-    pub failure: Option<ClassifiedFailure>,
+    pub failure: Option<Failure>,
     /// The hash of the run's steps. Two runs of one schedule must have the same.
     pub trace_hash: TraceHash,
     /// Steps taken.
@@ -136,8 +136,8 @@ pub fn simulate_steered(
     // The checker takes longer for a longer run, and has its own limit.
     let mut outcome = pulse::suspend(|| into_outcome(world, failure, schedule));
     if let Some(drill) = &drilled.failed {
-        outcome.events = drill.failure.failure.step;
-        outcome.lived = drill.failure.failure.at.since(WorldTime::ZERO);
+        outcome.events = drill.failure.step;
+        outcome.lived = drill.failure.at.since(WorldTime::ZERO);
         outcome.history = drill.history(outcome.history.header());
         if options.trace {
             outcome.trace = drill.trace();
@@ -148,7 +148,7 @@ pub fn simulate_steered(
     Ok(outcome)
 }
 
-fn run_phases(world: &mut World<Cluster>) -> Option<ClassifiedFailure> {
+fn run_phases(world: &mut World<Cluster>) -> Option<Failure> {
     let schedule = &Arc::clone(&world.system().schedule);
     judge_phases(world, schedule, |world| {
         interventions::run(world)?;
@@ -172,9 +172,9 @@ fn run_phases(world: &mut World<Cluster>) -> Option<ClassifiedFailure> {
 fn judge_phases(
     world: &mut World<Cluster>,
     schedule: &Schedule,
-    phases: impl FnOnce(&mut World<Cluster>) -> Result<Option<ClassifiedFailure>, Stopped>,
-) -> Option<ClassifiedFailure> {
-    ClassifiedFailure::of_phase(world, from_breach, |world| match phases(world) {
+    phases: impl FnOnce(&mut World<Cluster>) -> Result<Option<Failure>, Stopped>,
+) -> Option<Failure> {
+    Failure::of_phase(world, from_breach, |world| match phases(world) {
         Err(Stop::Violation { violation, .. })
             if voided_read_lease::explains(&violation, world, schedule) =>
         {
@@ -201,7 +201,7 @@ pub(crate) fn run_prefix(
     Ok(outcome)
 }
 
-fn from_breach(Breach { invariant, symptom }: Breach) -> ClassifiedFailure {
+fn from_breach(Breach { invariant, symptom }: Breach) -> Failure {
     let statement = invariants::statement(invariant);
     Failure::new(FailureKind::Invariant, invariant, statement, symptom.text)
         .in_case(Case::Named(symptom.case))
@@ -248,7 +248,7 @@ pub(super) type Stopped = Stop<Breach>;
 /// The result of a phase: a description of what was missing at its deadline, if anything.
 type PhaseResult = Result<Option<Symptom>, Stopped>;
 
-fn liveness_failure(waited: Nanos, missing: Symptom) -> ClassifiedFailure {
+fn liveness_failure(waited: Nanos, missing: Symptom) -> Failure {
     let statement = "once the faults are over, every member serves every kind of request, and all \
                      reach the same state, within a bound";
     let message = format!("{waited} after the heal, {missing}");
@@ -259,7 +259,7 @@ fn liveness_failure(waited: Nanos, missing: Symptom) -> ClassifiedFailure {
 
 fn into_outcome(
     mut world: World<Cluster>,
-    mut failure: Option<ClassifiedFailure>,
+    mut failure: Option<Failure>,
     schedule: &Schedule,
 ) -> Run {
     let mut marks = world.marks();
@@ -294,13 +294,13 @@ fn into_outcome(
     history_annotations::add_faults(&mut outcome.history, faults);
     history_annotations::name_clients(&mut outcome.history);
     outcome.empty = missed_floor(schedule, &outcome);
-    if failure.as_ref().is_none_or(|it| it.failure.kind == FailureKind::Liveness) {
+    if failure.as_ref().is_none_or(|it| it.kind == FailureKind::Liveness) {
         let judged =
             panics::catch_with_place(|| decide_history(&mut outcome, schedule, &invariants));
-        let judged = judged.unwrap_or_else(|panic| Some(ClassifiedFailure::of_panic(panic)));
+        let judged = judged.unwrap_or_else(|panic| Some(Failure::of_caught_panic(panic)));
         let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
         // An invalid history outranks a liveness failure, which outranks an undecided history.
-        let is_decided = |it: &ClassifiedFailure| it.failure.kind != FailureKind::Undecided;
+        let is_decided = |it: &Failure| it.kind != FailureKind::Undecided;
         if failure.is_none() || judged.as_ref().is_some_and(is_decided) {
             failure = judged;
         }
@@ -317,12 +317,12 @@ fn decide_history(
     outcome: &mut Run,
     schedule: &Schedule,
     invariants: &Invariants,
-) -> Option<ClassifiedFailure> {
+) -> Option<Failure> {
     if is_quickly_shown_valid(outcome, invariants) {
         return None;
     }
     let judged = judge_history(outcome, schedule)?;
-    if judged.failure.kind != FailureKind::Undecided {
+    if judged.kind != FailureKind::Undecided {
         return Some(judged);
     }
     outcome.marks.insert("history-judged-with-the-log", 1);
@@ -346,8 +346,8 @@ fn is_quickly_shown_valid(outcome: &Run, invariants: &Invariants) -> bool {
     }
 }
 
-fn judge_history(outcome: &mut Run, schedule: &Schedule) -> Option<ClassifiedFailure> {
-    let first = ClassifiedFailure::of_history(&outcome.history)?.0;
+fn judge_history(outcome: &mut Run, schedule: &Schedule) -> Option<Failure> {
+    let first = Failure::of_history(&outcome.history)?.0;
     let jumps = fault_model::unnoticed_jumps(schedule).as_nanos();
     if jumps == 0 {
         return Some(first);
@@ -359,15 +359,9 @@ fn judge_history(outcome: &mut Run, schedule: &Schedule) -> Option<ClassifiedFai
         same_time.iter_mut().for_each(|event| event.time.0 += shift);
     }
     let stretched = History::new(outcome.history.header().clone(), events);
-    if let Some((other, _)) =
-        ClassifiedFailure::of_history(&stretched.expect("only its times differ"))
-    {
+    if let Some((other, _)) = Failure::of_history(&stretched.expect("only its times differ")) {
         // Only the first message has the true times.
-        return Some(if other.failure.violation == first.failure.violation {
-            first
-        } else {
-            other
-        });
+        return Some(if other.violation == first.violation { first } else { other });
     }
     outcome.marks.insert(Exception::LeaseShortenedByClock.mark(), 1);
     None

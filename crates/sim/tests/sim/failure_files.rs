@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use quorate_sim::campaign::Found;
 use quorate_sim::cluster::{self, RunOptions};
-use quorate_sim::engine::campaign::{Program, ShrinkLimits, investigate_failure, repro};
 use quorate_sim::engine::campaign::subject::Describe as _;
+use quorate_sim::engine::campaign::{Program, ShrinkLimits, investigate_failure, repro};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::ClientPlan;
 use quorate_sim::{Seed, generate};

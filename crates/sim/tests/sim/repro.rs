@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use quorate_sim::cluster::{self, RunOptions};
 use quorate_sim::engine::campaign::{Expected, Program, repro};
-use quorate_sim::schedule::Schedule;
 use quorate_sim::scenario::Scenario;
+use quorate_sim::schedule::Schedule;
 use quorate_sim::{Seed, generate};
 
 fn recorded_run() -> (Arc<Schedule>, Expected) {
@@ -20,7 +20,8 @@ fn recorded_run() -> (Arc<Schedule>, Expected) {
 fn a_written_repro_is_read_and_replays() {
     let (schedule, expected) = recorded_run();
     let text = repro::encode(&*schedule, &expected);
-    let (read, read_expected) = repro::decode::<Schedule>("repro.toml", &text).expect("it is valid");
+    let (read, read_expected) =
+        repro::decode::<Schedule>("repro.toml", &text).expect("it is valid");
     assert_eq!((&read, &read_expected), (&*schedule, &expected));
     let replay = cluster::run(&Arc::new(read), RunOptions::default()).expect("it is possible");
     assert_eq!(replay.failure.map(|failure| failure.violation), expected.violation);
@@ -47,7 +48,8 @@ fn another_format_a_wrong_field_and_a_missing_file_are_refused_with_a_remedy() {
     );
     let misspelt = error("heal_at_ns", "heal_at");
     assert!(misspelt.contains("did you mean 'heal_at_ns'?"), "{misspelt}");
-    let missing = repro::load::<Schedule>(Path::new("no/such.toml")).expect_err("there is none").to_string();
+    let missing =
+        repro::load::<Schedule>(Path::new("no/such.toml")).expect_err("there is none").to_string();
     assert!(missing.starts_with("no/such.toml: the repro file cannot be read"), "{missing}");
 }
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use quorate_sim::cluster::{self, Outcome, RunOptions};
+use quorate_sim::engine::campaign::{ShrinkLimits, shrink_schedule};
 use quorate_sim::engine::{Fault, Nanos, NodeId, Noise, ScheduledFault, WorldTime};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::Schedule;
-use quorate_sim::engine::campaign::{ShrinkLimits, shrink_schedule};
 use quorate_sim::{Seed, generate};
 
 fn run(schedule: &Schedule) -> Outcome {

@@ -36,7 +36,7 @@ use std::time::Duration;
 use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId as Machine;
 use madsim::time::{TimeHandle, sleep};
-use quorate_engine::campaign::{self, ClassifiedFailure, RunOptions};
+use quorate_engine::campaign::{self, Failure, RunOptions};
 use quorate_engine::fuzz::{FaultMix, Plan, Subject};
 use quorate_engine::history::Model;
 use quorate_engine::{Nanos, NoiseSeed, Seed, WorldTime, fuzz, panics};
@@ -222,7 +222,7 @@ impl Simulation {
         outcome.events = history.events().len() as u64;
         outcome.empty = (ended == Ok(false)).then_some(campaign::NO_SERVER);
         let end = WorldTime::ZERO + lived;
-        let panic = ended.err().map(ClassifiedFailure::of_panic);
+        let panic = ended.err().map(Failure::of_caught_panic);
         outcome.set_failure(panic.map(|panic| panic.at(end, outcome.events)));
         for begun in plan.faults.iter().filter(|fault| fault.at <= end) {
             *outcome.faults.entry(begun.fault.kind().to_owned()).or_default() += 1;

@@ -110,8 +110,8 @@ pub fn investigate_failure<S: Schedule>(
     {
         failure.message += &format!("\n  {text}");
     }
-    if let Some(advice) =
-        outcome.failure_notes.advice.as_ref().filter(|_| !failure.is_nondeterminism())
+    if !failure.is_nondeterminism()
+        && let Some(advice) = outcome.failure.as_ref().and_then(|it| it.known_as.as_ref()?.advice())
     {
         failure.message += &format!("\n  {advice}");
     }

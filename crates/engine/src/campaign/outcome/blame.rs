@@ -7,11 +7,12 @@ use quorate_judge::{Judge, Judgement, failure_message};
 use quorate_page::Finding;
 
 use super::failure::VALID_HISTORY;
-use crate::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
+use crate::campaign::{Case, Failure, FailureKind};
 
-impl ClassifiedFailure {
-    /// Like [`Failure::of_history`].
-    pub fn of_history(history: &History) -> Option<(ClassifiedFailure, Vec<OperationId>)> {
+impl Failure {
+    /// Judges a history, at the level that its header names if it does. A failure comes with the
+    /// operations that show it.
+    pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
         let (mut violation, mut class) = match verdict(history) {
             (Verdict::Valid, _) => return None,
             (Verdict::Invalid(violation), class) => (violation, class),
@@ -35,14 +36,6 @@ impl ClassifiedFailure {
         let name = name_of(&violation, history);
         let failure = Failure::new(FailureKind::History, &name, VALID_HISTORY, violation.message);
         Some((failure.in_case(class.map_or(Case::Any, Case::Anomaly)), violation.operations))
-    }
-}
-
-impl Failure {
-    /// Judges a history, at the level that its header names if it does. A failure comes with the
-    /// operations that show it.
-    pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
-        ClassifiedFailure::of_history(history).map(|(it, refuting)| (it.failure, refuting))
     }
 
     /// Whether a history is invalid. Unlike [`Failure::of_history`], it explains nothing.

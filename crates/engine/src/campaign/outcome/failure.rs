@@ -3,10 +3,15 @@
 use std::fmt;
 use std::time::Duration;
 
+use quorate_base::advice::KnownFailure;
 use serde::{Deserialize, Serialize};
 
+use super::foreign_text::Source;
+use super::signature::{Case, Signature};
 use crate::campaign::RunName;
-use crate::{Seed, WorldTime};
+use crate::panics::{self, Panic};
+use crate::trace::Entity;
+use crate::{Seed, Stop, System, World, WorldTime};
 
 /// The statement of a failure that our own checker has found.
 pub(crate) const VALID_HISTORY: &str =
@@ -16,7 +21,10 @@ pub(crate) const PANIC: &str = "Panic";
 pub(crate) const NONDETERMINISM: &str = "Nondeterminism";
 
 /// The failure of a run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+///
+/// Two failures are equal if they say the same. What else is known of them depends on what their
+/// runs have recorded, so it is neither compared nor serialized.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Failure {
     /// The kind of the failure.
     pub kind: FailureKind,
@@ -30,6 +38,25 @@ pub struct Failure {
     pub at: WorldTime,
     /// The number of steps up to the failure.
     pub step: u64,
+    /// The way in which the rule was violated. If nobody has set it, the message tells.
+    #[serde(skip)]
+    case: Option<Box<Case>>,
+    /// What it is about. An explanation looks for the steps that are about the same.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub about: Vec<Entity>,
+    /// The name that sets it aside, if its report is to end with that.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub known_as: Option<KnownFailure>,
+    /// The message of a run without a trace, if the trace has added to it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub untraced_message: Option<String>,
+    /// Whether the message names the cause, so that no variants need to be tried.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub has_known_cause: bool,
 }
 
 /// Kinds of failures.
@@ -50,6 +77,19 @@ pub enum FailureKind {
     Undecided,
 }
 
+impl PartialEq for Failure {
+    fn eq(&self, other: &Failure) -> bool {
+        self.kind == other.kind
+            && self.violation == other.violation
+            && self.statement == other.statement
+            && self.message == other.message
+            && self.at == other.at
+            && self.step == other.step
+    }
+}
+
+impl Eq for Failure {}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {} (at {}, step {})", self.violation, self.message, self.at, self.step)
@@ -62,14 +102,119 @@ impl Failure {
 
     /// A failure at time zero. A subject names the violations of its own kinds.
     pub fn new(kind: FailureKind, violation: &str, statement: &str, message: String) -> Failure {
-        let (violation, statement) = (violation.to_owned(), statement.to_owned());
-        Failure { kind, violation, statement, message, at: WorldTime::ZERO, step: 0 }
+        Failure {
+            kind,
+            violation: violation.to_owned(),
+            statement: statement.to_owned(),
+            message,
+            at: WorldTime::ZERO,
+            step: 0,
+            case: None,
+            about: Vec::new(),
+            known_as: None,
+            untraced_message: None,
+            has_known_cause: false,
+        }
+    }
+
+    /// Runs `phase` in a world. Returns the phase's own failure, a panic, a storm, or a violation
+    /// as converted by `name`.
+    pub fn of_phase<S: System>(
+        world: &mut World<S>,
+        name: impl FnOnce(S::Violation) -> Failure,
+        phase: impl FnOnce(&mut World<S>) -> Result<Option<Failure>, Stop<S::Violation>>,
+    ) -> Option<Failure> {
+        let failure = match panics::catch_with_place(|| phase(world)) {
+            Ok(Ok(failure)) => failure?,
+            Ok(Err(Stop::Violation { step, violation })) => {
+                return Some(name(violation).at(step.time, step.index));
+            }
+            Ok(Err(Stop::EventBudget { budget, .. })) => {
+                let message = format!(
+                    "{budget} steps were not enough: a flood of messages or an endless loop"
+                );
+                Failure::of_storm(message).in_case(Case::Any)
+            }
+            Err(panic) => Failure::of_caught_panic(panic),
+        };
+        Some(failure.at(world.now(), world.steps()))
     }
 
     /// The same failure at this time and step.
     #[must_use]
     pub fn at(self, at: WorldTime, step: u64) -> Failure {
         Failure { at, step, ..self }
+    }
+
+    /// The same failure with this case, so that its message has no part in its signature. It is
+    /// then about its rule, and about the names in the case.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_case(mut self, case: Case) -> Failure {
+        self.about = vec![Entity::topic(&self.violation)];
+        if let Case::Named(name) = &case {
+            self.about.extend(name.split('/').map(Entity::topic));
+        }
+        self.set_case(case);
+        self
+    }
+
+    /// Replaces the case, and keeps what the failure is about.
+    #[doc(hidden)]
+    pub fn set_case(&mut self, case: Case) {
+        self.case = Some(Box::new(case));
+    }
+
+    /// The same failure, which is about these entities too.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn about(mut self, entities: impl IntoIterator<Item = Entity>) -> Failure {
+        self.about.extend(entities);
+        self
+    }
+
+    /// Takes the case, and what the failure is about, from the message as it is now, unless the
+    /// failure has a case.
+    pub(super) fn classified(self) -> Failure {
+        if self.case.is_some() {
+            return self;
+        }
+        let case = self.case_of_message();
+        let quoted = first_line(&self.message);
+        self.in_case(case).about([quoted])
+    }
+
+    /// What it has in common with the other failures of its bug. Of a failure that a subject has
+    /// built itself, that is the violation, and the message without its values.
+    #[must_use]
+    pub fn signature(&self) -> Signature {
+        let case = self.case.as_deref().cloned().unwrap_or_else(|| self.case_of_message());
+        Signature { violation: self.violation.clone(), case }
+    }
+
+    fn case_of_message(&self) -> Case {
+        let source = match self.kind {
+            _ if self.is_nondeterminism() => return Case::Any,
+            FailureKind::Undecided | FailureKind::Storm => return Case::Any,
+            FailureKind::Panic if self.violation == PANIC => Source::Panic,
+            // The lines after the first may quote a program's log.
+            FailureKind::Panic => {
+                let line = self.message.lines().next().unwrap_or_default();
+                return Case::of_foreign_text(line, Source::Output);
+            }
+            _ if self.violation == Failure::INVARIANT => Source::UnnamedInvariant,
+            FailureKind::History => Source::Judge,
+            FailureKind::Invariant | FailureKind::Liveness => Source::NamedInvariant,
+        };
+        Case::of_foreign_text(&self.message, source)
+    }
+
+    /// The failure as a run without a trace has it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn untraced(mut self) -> Failure {
+        self.message = self.untraced_message.take().unwrap_or(self.message);
+        self
     }
 
     /// The violation of an invariant that has no name.
@@ -81,6 +226,15 @@ impl Failure {
     /// A panic, with the text of [`panics::catch`](crate::panics::catch).
     pub fn of_panic(message: String) -> Failure {
         Failure::new(FailureKind::Panic, PANIC, "no input makes the code panic", message)
+    }
+
+    /// A panic, which its place tells from others.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_caught_panic(panic: Panic) -> Failure {
+        Failure::of_panic(panic.to_string())
+            .in_case(panic.place.map_or(Case::Any, Case::Place))
+            .about([first_line(&panic.message)])
     }
 
     /// A run that has used up its budget of events.
@@ -169,6 +323,10 @@ impl Failure {
         let lines = self.message.trim().lines().skip(in_headline);
         lines.map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned())
     }
+}
+
+fn first_line(foreign: &str) -> Entity {
+    Entity::text(foreign.trim().lines().next().unwrap_or_default())
 }
 
 #[cfg(test)]

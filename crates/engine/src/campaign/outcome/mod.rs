@@ -2,7 +2,6 @@
 
 pub(super) mod blame;
 pub(super) mod calls;
-pub(super) mod classified_failure;
 pub(super) mod failure;
 pub(super) mod fault_points;
 pub(super) mod findings;
@@ -16,10 +15,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::{
-    ClassifiedFailure, Failure, FailureKind, Feature, Findings, Inherited, LineHits, PointsOfRun,
-    Signature,
-};
+use super::{Failure, Feature, Findings, Inherited, LineHits, PointsOfRun, Signature};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -99,9 +95,6 @@ pub struct Outcome {
     /// How the run has ended, if that matters to [abridging](super::subject::Schedule::abridged).
     #[doc(hidden)]
     pub cut_short: Option<CutShort>,
-    /// [`Failure`] is released with its fields, so what has come since stands beside it.
-    #[doc(hidden)]
-    pub failure_notes: FailureNotes,
     /// The front end's [`Findings`].
     pub(crate) findings: Option<serde_json::Value>,
 }
@@ -126,18 +119,6 @@ pub enum CutShort {
     ByCrash,
 }
 
-/// What is known about a run's failure. Another failure has none of it.
-#[derive(Debug, Default)]
-pub struct FailureNotes {
-    /// A last line for its report, which says how to set it aside.
-    pub advice: Option<String>,
-    /// The failure as a run without a trace has it, if the trace has added to its message.
-    pub untraced: Option<Failure>,
-    /// Whether the message names its cause, so that no variants need to be tried.
-    pub has_known_cause: bool,
-    signature: Option<Signature>,
-}
-
 impl Outcome {
     /// The outcome as far as the world knows it, without a history.
     pub fn of_world<S: System>(world: &mut World<S>, failure: Option<Failure>) -> Outcome {
@@ -154,16 +135,13 @@ impl Outcome {
         }
     }
 
-    /// Replaces the run's failure, and its signature. The last event of the trace says from now on
-    /// what the failure is about, so the trace has to be complete.
+    /// Replaces the run's failure. The last event of the trace says from now on what the failure is
+    /// about, so the trace has to be complete.
     #[doc(hidden)]
-    pub fn set_failure(&mut self, failure: Option<ClassifiedFailure>) {
-        let signature = failure.as_ref().map(ClassifiedFailure::signature);
-        self.failure_notes = FailureNotes { signature, ..FailureNotes::default() };
-        let (failure, about) = failure.map(|it| (it.failure, it.about)).unzip();
-        self.failure = failure;
+    pub fn set_failure(&mut self, failure: Option<Failure>) {
+        self.failure = failure.map(Failure::classified);
         if let Some(last) = self.trace.last_mut() {
-            last.failure = about.unwrap_or_default();
+            last.failure = self.failure.as_ref().map(|it| it.about.clone()).unwrap_or_default();
         }
     }
 
@@ -186,7 +164,7 @@ impl Outcome {
     /// Adds lines to the message of the run's failure, which keeps its signature.
     #[doc(hidden)]
     pub fn add_to_message(&mut self, lines: &str) {
-        self.failure_notes.signature = self.signature();
+        self.failure = self.failure.take().map(Failure::classified);
         if let Some(failure) = &mut self.failure {
             failure.message += lines;
         }
@@ -194,18 +172,14 @@ impl Outcome {
 
     /// Whether the run has exactly this failure, with or without what its trace has added.
     pub(crate) fn repeats(&self, failure: &Failure) -> bool {
-        self.failure.iter().chain(&self.failure_notes.untraced).any(|own| own == failure)
+        self.failure.clone().is_some_and(|own| own == *failure || own.untraced() == *failure)
     }
 
     /// The signature of the run's failure.
     #[doc(hidden)]
     #[must_use]
     pub fn signature(&self) -> Option<Signature> {
-        let failure = self.failure.as_ref()?;
-        // A subject may have put a failure of its own into the field.
-        let set =
-            self.failure_notes.signature.clone().filter(|it| it.violation == failure.violation);
-        Some(set.unwrap_or_else(|| ClassifiedFailure::of_user(failure.clone()).signature()))
+        self.failure.as_ref().map(Failure::signature)
     }
 
     /// The key under which a campaign groups the run's failure: the schedule's
@@ -229,23 +203,11 @@ impl Outcome {
             self.empty.get_or_insert(NO_ANSWER);
         }
         self.operations = history.operations() as u64;
-        match &self.failure {
-            None => {
-                if let Some((failure, refuting)) = ClassifiedFailure::of_history(&history) {
-                    self.set_failure(Some(failure.at(WorldTime::ZERO + self.lived, self.events)));
-                    self.refuting = refuting;
-                }
-            }
-            // A subject may have called `Failure::of_history`, which cannot return the case.
-            Some(own)
-                if own.kind == FailureKind::History && self.failure_notes.signature.is_none() =>
-            {
-                let judged = ClassifiedFailure::of_history(&history).map(|(judged, _)| judged);
-                let same = judged.filter(|judged| judged.failure.message == own.message);
-                self.failure_notes.signature =
-                    same.map(|it| Signature { violation: own.violation.clone(), case: it.case });
-            }
-            Some(_) => {}
+        if self.failure.is_none()
+            && let Some((failure, refuting)) = Failure::of_history(&history)
+        {
+            self.set_failure(Some(failure.at(WorldTime::ZERO + self.lived, self.events)));
+            self.refuting = refuting;
         }
         self.history = Some(history);
     }

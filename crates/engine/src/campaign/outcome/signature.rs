@@ -28,6 +28,7 @@ pub struct Signature {
     /// The name of the invariant or guarantee, as in [`Failure::violation`](crate::campaign::Failure::violation).
     pub violation: String,
     /// The way in which it was violated.
+    #[doc(hidden)]
     pub case: Case,
 }
 

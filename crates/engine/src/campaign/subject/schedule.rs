@@ -19,8 +19,8 @@ pub trait Schedule: Store + Shrink + Describe + Send + Sync {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error>;
 
     /// A key of the schedule's own for the failures of one bug. A campaign investigates only the
-    /// first of them, and shrinking keeps the key. With `None`, panics are grouped by their place,
-    /// invalid histories by their anomaly, and other failures by [`Failure::signature`].
+    /// first of them, and shrinking keeps the key. With `None`, the key is the
+    /// [signature](Failure::signature): a panic's place, a history's anomaly, or the message's words.
     fn group(_failure: &Failure) -> Option<String> {
         None
     }

@@ -68,7 +68,7 @@ impl<const GROUPS_BY_KIND: bool> Schedule for Run<GROUPS_BY_KIND> {
             Some(NodeId(1)) => last + 1,
             Some(NodeId(2)) => {
                 let panic = panics::catch_with_place(|| panic!("{} is gone", self.word()));
-                outcome.set_failure(panic.err().map(ClassifiedFailure::of_panic));
+                outcome.set_failure(panic.err().map(Failure::of_caught_panic));
                 last
             }
             _ => last,
@@ -149,7 +149,7 @@ fn shrunk<const GROUPS_BY_KIND: bool>(run: Run<GROUPS_BY_KIND>) -> Vec<NodeId> {
 }
 
 fn signature_of(history: &History) -> String {
-    ClassifiedFailure::of_history(history).expect("it is invalid").0.signature().to_string()
+    Failure::of_history(history).expect("it is invalid").0.signature().to_string()
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use quorate_engine::NodeId;
-use quorate_engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
+use quorate_engine::campaign::{Case, Failure, FailureKind};
 use quorate_engine::trace::Entity;
 use quorate_history::Error;
 
@@ -121,7 +121,7 @@ impl EarlyExit {
     }
 
     /// The error is why the plan cannot be run.
-    pub(crate) fn into_failure(self) -> Result<Option<ClassifiedFailure>, Error> {
+    pub(crate) fn into_failure(self) -> Result<Option<Failure>, Error> {
         let (kind, violation, statement, symptom) = match self {
             EarlyExit::NodeEnded(symptom) | EarlyExit::ServerMissing(symptom) => (
                 FailureKind::Panic,

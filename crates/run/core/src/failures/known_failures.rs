@@ -6,9 +6,10 @@
 
 use std::sync::LazyLock;
 
-use quorate_engine::campaign::{Case, ClassifiedFailure};
+use quorate_base::advice::KnownFailure;
+use quorate_engine::campaign::{Case, Failure};
 use quorate_engine::trace::Entity;
-use quorate_history::user_text::{printable, shell_word};
+use quorate_history::user_text::printable;
 use regex_lite::Regex;
 
 use crate::failures::assertion::Assertion;
@@ -56,8 +57,8 @@ pub(crate) struct FailureNames {
 }
 
 impl FailureNames {
-    pub(crate) fn of(failure: &ClassifiedFailure) -> FailureNames {
-        let violation = &failure.failure.violation;
+    pub(crate) fn of(failure: &Failure) -> FailureNames {
+        let violation = &failure.violation;
         let printed = failure.about.iter().find_map(|entity| match entity {
             Entity::Text(line) => Some(line.trim()),
             _ => None,
@@ -68,7 +69,7 @@ impl FailureNames {
             narrowest: violation.clone(),
             is_only_kind: true,
         };
-        match &failure.case {
+        match &failure.signature().case {
             Case::Assertion(message) => {
                 // A test's name stands for all of its assertions.
                 names
@@ -141,12 +142,9 @@ impl FailureNames {
             || self.text.as_ref().is_some_and(|text| matches_whole(name.trim(), text))
     }
 
-    /// The sentence of a report that says how to set the failure aside.
-    pub(crate) fn advice(&self) -> String {
-        let what = if self.is_only_kind { "all of its kind" } else { "it" };
-        // The command line would take such a name for a flag.
-        let separator = if self.narrowest.starts_with('-') { '=' } else { ' ' };
-        format!("To set {what} aside: --known-failure{separator}{}", shell_word(&self.narrowest))
+    /// The name that a report advises.
+    pub(crate) fn narrowest(&self) -> KnownFailure {
+        KnownFailure { name: self.narrowest.clone(), is_whole_kind: self.is_only_kind }
     }
 }
 
@@ -218,7 +216,8 @@ mod tests {
             ("client", Some(9), "", "it", "'signal 9'"),
         ] {
             let names = names_of_exit(program, signal, printed);
-            assert_eq!(names.advice(), format!("To set {what} aside: --known-failure {name}"));
+            let advice = names.narrowest().advice().unwrap();
+            assert_eq!(advice, format!("To set {what} aside: --known-failure {name}"));
             assert!(names.include(name.trim_matches('\'')), "{name}");
         }
     }

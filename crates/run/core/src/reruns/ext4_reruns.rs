@@ -31,7 +31,7 @@ pub(crate) fn report(
 ) -> io::Result<Option<String>> {
     let losses = [Count::DirectoryEntryLost, Count::UnsyncedWriteLost];
     let has_lost = losses.iter().any(|count| outcome.faults.contains_key(count.name()));
-    let is_in_doubt = !outcome.failure_notes.has_known_cause
+    let is_in_doubt = outcome.failure.as_ref().is_some_and(|it| !it.has_known_cause)
         && has_lost
         && plan.front_end.draws_losses()
         && plan.machines.file_system == FileSystem::Posix;

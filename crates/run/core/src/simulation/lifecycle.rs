@@ -4,7 +4,7 @@ use std::any::Any;
 use std::ops::ControlFlow;
 
 use dyn_clone::DynClone;
-use quorate_engine::campaign::{ClassifiedFailure, Outcome};
+use quorate_engine::campaign::{Failure, Outcome};
 use quorate_history::Error;
 use quorate_linux::fault_points::FileOperation;
 use quorate_linux::kernel::ids::ThreadId;
@@ -141,7 +141,7 @@ pub struct RecordedRun<'a> {
     pub supervisor: &'a mut Supervisor,
     pub kernel: &'a mut Kernel,
     pub jobs: &'a Jobs,
-    pub failure: Option<&'a mut ClassifiedFailure>,
+    pub failure: Option<&'a mut Failure>,
 }
 
 /// `what` is the rest of a sentence about the threads.

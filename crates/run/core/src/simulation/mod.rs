@@ -103,7 +103,7 @@ use self::history::HistoryLines;
 pub(crate) use self::job_process::{end_job_process, run_in_job_process};
 pub use self::job_process::{serve_as_job, use_job_processes};
 pub use self::jobs::{Job, Jobs, Role};
-pub use self::launch::{simulate, trial, check_machine, debug};
+pub use self::launch::{check_machine, debug, simulate, trial};
 pub use self::lifecycle::{Lifecycle, RecordedRun, RunSetup};
 pub(crate) use self::nodes::Nodes;
 pub use self::outcome::Run;

@@ -24,7 +24,6 @@ use super::machine_output::MachineOutput;
 use super::{Simulation, State, calls, features, first_start, set_aside, unmet_requests};
 use crate::failures::START_FAILED;
 use crate::failures::early_exit::EarlyExit;
-use crate::failures::known_failures::FailureNames;
 use crate::findings::ClusterFindings;
 use crate::plan::run_mode::Stage;
 use crate::plan::test_control::ObservedTests;
@@ -129,7 +128,6 @@ pub(super) fn conclude(
         return Err(cancelled());
     }
     let known = failure.take_if(|failure| set_aside::count(plan, &mut checks.marks, failure));
-    let names = failure.as_ref().map(FailureNames::of);
     let ended_at = WorldTime::ZERO + outcome.lived;
     outcome.set_failure(failure.map(|failure| failure.at(ended_at, outcome.events)));
     outcome.marks = checks.marks;
@@ -189,7 +187,7 @@ pub(super) fn conclude(
     if known.is_some() {
         set_aside::excuse_early_end(plan, &rules, phase, &mut outcome);
     }
-    set_aside::conclude(plan, names, &mut outcome);
+    set_aside::conclude(plan, &mut outcome);
     let stage = phase.stage();
     let faults_began = phases.timeline.began;
     outcome.schedule_began = faults_began;

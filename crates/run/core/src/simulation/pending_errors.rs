@@ -1,7 +1,7 @@
 //! The panics and the exceptions that wait for the end of their program. That end has more to say, and
 //! may have an excuse.
 
-use quorate_engine::campaign::ClassifiedFailure;
+use quorate_engine::campaign::Failure;
 use quorate_engine::trace::Entity;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{JobId, OutputStream};
@@ -47,10 +47,10 @@ impl PendingErrors {
     }
 
     /// A failure is set aside, and with it the errors that it quotes.
-    pub(super) fn set_aside_with(&mut self, failure: &ClassifiedFailure) {
+    pub(super) fn set_aside_with(&mut self, failure: &Failure) {
         let quotes = |line: &String| {
             let is_quote = |it: &Entity| matches!(it, Entity::Text(text) if text.contains(line));
-            failure.about.iter().any(is_quote) || failure.failure.message.contains(line)
+            failure.about.iter().any(is_quote) || failure.message.contains(line)
         };
         self.0.retain(|error| !error.lines.iter().all(quotes));
     }

@@ -39,7 +39,7 @@ pub fn probe<L: Lifecycle + Clone + Send, T: Send + 'static>(
                 return Err(cancelled());
             }
             probed.or_else(|exit| {
-                let message = exit.into_failure()?.map(|it| it.failure.message).unwrap_or_default();
+                let message = exit.into_failure()?.map(|it| it.message).unwrap_or_default();
                 Err(Error::with_remedy(message, "make the command work without faults first"))
             })
         })

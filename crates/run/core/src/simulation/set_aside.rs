@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::campaign::{ClassifiedFailure, FailureKind, MarkKind, Outcome};
+use quorate_engine::campaign::{Failure, FailureKind, MarkKind, Outcome};
 
 use super::agenda::Phase;
 use super::context::{Context, RunResult};
@@ -18,7 +18,7 @@ const ENDED_BEFORE_FAULTS: &str = "a known failure ended the run before its faul
 type Marks = BTreeMap<String, u64>;
 
 /// Counts a failure under each of its names that the plan knows. Returns whether there is one.
-pub(super) fn count(plan: &Plan, marks: &mut Marks, failure: &ClassifiedFailure) -> bool {
+pub(super) fn count(plan: &Plan, marks: &mut Marks, failure: &Failure) -> bool {
     let names = FailureNames::of(failure);
     let known =
         Vec::from_iter(plan.criteria.known_failures.iter().filter(|name| names.include(name)));
@@ -42,7 +42,7 @@ impl Context<'_> {
         self.checks.uncaught.set_aside_with(&failure);
         // An assertion may be false a million times.
         if self.known_failures_so_far() > before {
-            self.note(|| format!("a known failure is set aside: {}", failure.failure.headline()));
+            self.note(|| format!("a known failure is set aside: {}", failure.headline()));
         }
         Ok(())
     }
@@ -62,16 +62,12 @@ pub(super) fn excuse_early_end(plan: &Plan, rules: &Rules, phase: Phase, outcome
 }
 
 /// Sets the failure of a judged run aside if it is known, and otherwise says how to do that.
-/// `names` are those of a failure that has ended the run.
-pub(super) fn conclude(plan: &Plan, names: Option<FailureNames>, outcome: &mut Outcome) {
-    if let Some(names) = names {
-        outcome.failure_notes.advice = Some(names.advice());
-    } else if let Some((failure, signature)) = outcome.failure.clone().zip(outcome.signature()) {
-        let failure = failure.in_case(signature.case);
-        match count(plan, &mut outcome.marks, &failure) {
-            true => drop_failure(outcome),
-            false => outcome.failure_notes.advice = Some(FailureNames::of(&failure).advice()),
-        }
+pub(super) fn conclude(plan: &Plan, outcome: &mut Outcome) {
+    let Some(failure) = &mut outcome.failure else { return };
+    if count(plan, &mut outcome.marks, failure) {
+        drop_failure(outcome);
+    } else {
+        failure.known_as = Some(FailureNames::of(failure).narrowest());
     }
 }
 

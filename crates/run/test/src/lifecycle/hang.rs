@@ -1,6 +1,6 @@
 //! Finds out where a test hangs. Its programs go on for that after the run has been recorded.
 
-use quorate_engine::campaign::{Case, ClassifiedFailure};
+use quorate_engine::campaign::{Case, Failure};
 use quorate_frames::native::is_own_frame;
 use quorate_frames::{ThreadStack, threads_in_dump};
 use quorate_linux::kernel::Kernel;
@@ -24,7 +24,7 @@ pub(super) fn examine(
     supervisor: &mut Supervisor,
     kernel: &mut Kernel,
     output: &[String],
-    hang: &mut ClassifiedFailure,
+    hang: &mut Failure,
 ) -> Option<String> {
     let unfinished =
         Reported::read(kernel).complete(test_output::read(output), output).unfinished.pop();
@@ -41,7 +41,7 @@ pub(super) fn examine(
             supervisor.read_dump(kernel)
         });
         if dump.iter().flatten().any(|line| line == JAVA_DEADLOCK) {
-            "a deadlock: threads wait for each other's locks".clone_into(&mut hang.failure.message);
+            "a deadlock: threads wait for each other's locks".clone_into(&mut hang.message);
         }
         match dump.map(|lines| threads_in_dump(&lines)) {
             Some(own) if !own.is_empty() || processes.len() > 1 => stacks.extend(own),
@@ -54,11 +54,11 @@ pub(super) fn examine(
     let subject = shown(plan, test.as_ref().unwrap_or(&plan.origin.scenario));
     let lines =
         String::from_iter(describe(&stacks).iter().map(|it| format!("\n  {}", shown(plan, it))));
-    hang.failure.message = format!("{subject} hangs: {}{lines}", hang.failure.message);
+    hang.message = format!("{subject} hangs: {}{lines}", hang.message);
     if computes {
-        hang.failure.message += "\n  If a thread has that much to compute, raise --spin-limit.";
+        hang.message += "\n  If a thread has that much to compute, raise --spin-limit.";
     }
-    hang.case = test.clone().map_or(Case::Any, Case::Assertion);
+    hang.set_case(test.clone().map_or(Case::Any, Case::Assertion));
     test
 }
 

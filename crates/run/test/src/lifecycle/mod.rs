@@ -155,7 +155,7 @@ impl Lifecycle for TestRun {
                 RequestKind::Call => Obstacle::UnsimulatedCall,
             });
         }
-        if let Some(failure) = failure.filter(|it| it.failure.violation == TEST_HANGS)
+        if let Some(failure) = failure.filter(|it| it.violation == TEST_HANGS)
             && let Some(test) = hang::examine(plan, supervisor, kernel, &jobs.kept_output, failure)
         {
             self.findings.failed_tests.note(test);
@@ -164,7 +164,9 @@ impl Lifecycle for TestRun {
 
     /// The verdict has quoted the errors already, and the summary says how to set a failure aside.
     fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
-        outcome.failure_notes.advice = None;
+        if let Some(failure) = &mut outcome.failure {
+            failure.known_as = None;
+        }
         outcome.add_findings(self.findings.clone());
     }
 }

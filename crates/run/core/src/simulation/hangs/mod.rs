@@ -184,8 +184,8 @@ impl Explanation {
     pub(super) fn add_to(self, outcome: &mut Outcome) {
         let Some(failure) = &mut outcome.failure else { return };
         let Some(rest) = failure.message.strip_prefix(&self.symptom) else { return };
-        outcome.failure_notes.untraced = Some(failure.clone());
-        outcome.failure_notes.has_known_cause = self.has_known_cause;
+        failure.untraced_message = Some(failure.message.clone());
+        failure.has_known_cause = self.has_known_cause;
         failure.message = format!("{}{}{rest}", self.symptom, self.lines);
     }
 }

@@ -111,7 +111,7 @@ fn the_chain_changes_no_run_and_reaches_the_report() {
     assert_has(&reported.failure.message, &["store forgot"]);
     assert_eq!(reported.outcome.trace_hash, plain.trace_hash);
     assert_eq!(reported.outcome.signature(), plain.signature());
-    assert!(reported.outcome.failure_notes.has_known_cause);
+    assert!(reported.outcome.failure.unwrap().has_known_cause);
 }
 
 fn a_check_that_gives_up_leads_to_the_stuck_service() {

@@ -1,6 +1,6 @@
 //! How many runs of a campaign have completed their upgrade.
 
-use quorate_engine::ProgramCount;
+use quorate_engine::Count;
 use quorate_engine::campaign::{ScenarioReport, Shortcoming, Tally};
 use quorate_engine::upgrade::Strategy;
 use serde_json::{Value, json};
@@ -20,13 +20,13 @@ pub(crate) struct UpgradeCounts {
 impl UpgradeCounts {
     /// `None` if these runs had no upgrade.
     pub(crate) fn of(runs: &Tally) -> Option<UpgradeCounts> {
-        let runs_with = |counter: ProgramCount| runs.runs_with.get(counter.name()).copied();
+        let runs_with = |counter: Count| runs.runs_with.get(counter.name()).copied();
         Some(UpgradeCounts {
-            planned: runs_with(ProgramCount::UpgradePlanned)?,
-            by_recreate: runs_with(ProgramCount::UpgradeByRecreate).unwrap_or(0),
-            completed: runs_with(ProgramCount::UpgradeDone).unwrap_or(0),
-            interrupted: runs_with(ProgramCount::UpgradeInterrupted).unwrap_or(0),
-            rolled_back: runs_with(ProgramCount::RollbackDone).unwrap_or(0),
+            planned: runs_with(Count::UpgradePlanned)?,
+            by_recreate: runs_with(Count::UpgradeByRecreate).unwrap_or(0),
+            completed: runs_with(Count::UpgradeDone).unwrap_or(0),
+            interrupted: runs_with(Count::UpgradeInterrupted).unwrap_or(0),
+            rolled_back: runs_with(Count::RollbackDone).unwrap_or(0),
         })
     }
 

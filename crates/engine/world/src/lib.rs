@@ -39,8 +39,6 @@ pub use disk::DiskConfig;
 pub use event_queue::EventQueue;
 pub use fault::MAX_ROTTEN_BITS_AT_LOG_END;
 pub use fault::{Exposed, Fault, FaultError, FileKind, ScheduledFault, Trigger};
-#[doc(hidden)]
-pub use fault_and_event_counters::ProgramCount;
 pub use fault_and_event_counters::{Count, Counters};
 pub use fault_log::InjectedFault;
 pub use ids::{NodeId, TimerId};

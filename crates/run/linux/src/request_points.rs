@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use quorate_traffic::Reply;
-use quorate_world::{NodeId, ProgramCount, WorldTime};
+use quorate_world::{Count, NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
 use crate::path_shapes::name_matches;
@@ -148,11 +148,11 @@ impl RequestFault {
     /// As in files. The faults that kill nobody are also counted under these names.
     pub fn name(self) -> &'static str {
         match self {
-            RequestFault::LostRequest => ProgramCount::LostRequest.name(),
-            RequestFault::LostAnswer => ProgramCount::LostAnswer.name(),
-            RequestFault::LateAnswer => ProgramCount::LateAnswer.name(),
-            RequestFault::Unavailable => ProgramCount::Unavailable.name(),
-            RequestFault::TooManyRequests => ProgramCount::TooManyRequests.name(),
+            RequestFault::LostRequest => Count::LostRequest.name(),
+            RequestFault::LostAnswer => Count::LostAnswer.name(),
+            RequestFault::LateAnswer => Count::LateAnswer.name(),
+            RequestFault::Unavailable => Count::Unavailable.name(),
+            RequestFault::TooManyRequests => Count::TooManyRequests.name(),
             RequestFault::CallerCrashBefore => "caller_crash_before",
             RequestFault::CallerCrashAfter => "caller_crash_after",
             RequestFault::CalleeCrashBefore => "callee_crash_before",

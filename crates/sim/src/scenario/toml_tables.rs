@@ -294,8 +294,8 @@ const MARKS: &[&str] = &[
 
 impl Reachable {
     pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {
-        let counts = Count::ALL.iter().filter(|count| count.is_fault()).map(|count| count.name());
-        MARKS.iter().copied().chain(counts)
+        let counts = Count::ALL.iter().filter(|count| count.is_fault() && !count.is_of_programs());
+        MARKS.iter().copied().chain(counts.map(|count| count.name()))
     }
 }
 

@@ -3,24 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_engine::Count;
 use quorate_engine::campaign::Tally;
-use quorate_engine::{Count, ProgramCount};
 use quorate_judge::text::wrapped;
 
 use crate::flag_value_parsers::{count, plural};
-
-/// The kinds of fault that only a cluster has.
-const CLUSTER_KINDS: [ProgramCount; 9] = [
-    ProgramCount::Stop,
-    ProgramCount::Kill,
-    ProgramCount::ConnectionReset,
-    ProgramCount::LostRequest,
-    ProgramCount::LostAnswer,
-    ProgramCount::LateAnswer,
-    ProgramCount::Unavailable,
-    ProgramCount::TooManyRequests,
-    ProgramCount::InterruptedStart,
-];
 
 /// The counts, with each fault named as in a cluster file. JSON keeps the counters' own names.
 pub(super) fn renamed(total: &Tally) -> BTreeMap<String, u64> {
@@ -50,14 +37,12 @@ pub(super) fn lines(total: &Tally, width: usize) -> Vec<String> {
 
 /// The kind of fault that a counter counts, as a cluster file names it. `None` for an effect.
 fn kind_counted_by(counter: &str) -> Option<&'static str> {
-    let of_engine =
-        Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| (it.name(), it.name()));
-    let of_cluster = CLUSTER_KINDS.map(|count| match count {
-        ProgramCount::Stop => (count.name(), "restart"),
-        ProgramCount::ConnectionReset => (count.name(), "reset"),
-        _ => (count.name(), count.name()),
-    });
-    of_engine.chain(of_cluster).find(|(own, _)| *own == counter).map(|(_, kind)| kind)
+    let count = Count::ALL.iter().find(|it| it.is_kind_of_fault() && it.name() == counter)?;
+    Some(match count {
+        Count::Stop => "restart",
+        Count::ConnectionReset => "reset",
+        _ => count.name(),
+    })
 }
 
 /// What the power losses discarded, if there were any.

@@ -1,6 +1,6 @@
 //! The fault that interrupts the first start of a node, or a job.
 
-use quorate_engine::{NodeId, ProgramCount};
+use quorate_engine::{Count, NodeId};
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::request_points::RequestFault;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::triggers::FaultTrigger;
 
 /// The name of such faults in `leave_out`, and of their count.
-pub(crate) const INTERRUPTED_START: &str = ProgramCount::InterruptedStart.name();
+pub(crate) const INTERRUPTED_START: &str = Count::InterruptedStart.name();
 /// The operation of the fault point at which a job has done its work, but has not ended.
 pub(crate) const EXIT: &str = "exit";
 

@@ -1,17 +1,15 @@
 //! Whether a run has met faults, which excuse some of its errors.
 
-use quorate_engine::{Count, NetworkConfig, ProgramCount};
+use quorate_engine::{Count, NetworkConfig};
 use quorate_linux::machine_settings::Stall;
 
 use super::context::Context;
 
 /// Whether a fault has taken effect so far.
 pub(super) fn has_injected_faults(cx: &Context<'_>) -> bool {
-    let kinds = Count::ALL.iter().filter(|it| it.is_kind_of_fault()).map(|it| it.name());
-    let actions = [ProgramCount::Stop, ProgramCount::Kill, ProgramCount::ConnectionReset];
-    let mut counters =
-        kinds.chain(actions.map(ProgramCount::name)).chain([Count::FaultTriggered.name()]);
-    counters.any(|name| cx.kernel.world.faults.counts().contains_key(name))
+    let others = [Count::Stop, Count::Kill, Count::ConnectionReset, Count::FaultTriggered];
+    let counts = cx.kernel.world.faults.counts();
+    Count::of_world_faults().chain(others).any(|count| counts.contains_key(count.name()))
 }
 
 /// Whether anything but the upgrade has disturbed the run so far.

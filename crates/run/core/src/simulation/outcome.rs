@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_engine::campaign::{CutShort, NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
-use quorate_engine::{Count, Nanos, ProgramCount, WorldTime};
+use quorate_engine::{Count, Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::kernel::{Kernel, Notice, OutputStream};
 use quorate_linux::machine_settings::Stall;
@@ -108,12 +108,9 @@ pub(super) fn conclude(
     };
     let lost = parts.nodes.lost_count();
     kernel.world.faults.count_name(STAYED_DOWN, lost);
-    kernel
-        .world
-        .faults
-        .count_name(ProgramCount::UpgradePlanned.name(), plan.is_upgradable().into());
+    kernel.world.faults.count_name(Count::UpgradePlanned.name(), plan.is_upgradable().into());
     let recreates = plan.strategy() == Some(Strategy::Recreate);
-    kernel.world.faults.count_name(ProgramCount::UpgradeByRecreate.name(), recreates.into());
+    kernel.world.faults.count_name(Count::UpgradeByRecreate.name(), recreates.into());
     record_kernel(plan, &mut kernel, &mut outcome);
     checks.marks.extend(unmet_requests::marks(plan, &rules, &kernel.world.unmet_requests));
     let tests = phases.lifecycle.observed_tests(plan, &kernel, &jobs);
@@ -252,12 +249,11 @@ fn cut_short(phase: Phase, ended: &RunResult) -> Option<CutShort> {
 
 /// Only for services. A server of a cluster file is what is tested, and may have a race in its start.
 fn has_failed_without_faults(plan: &Plan, outcome: &Outcome) -> bool {
-    let mut kinds = Count::ALL.iter().filter(|it| it.is_kind_of_fault());
     outcome.failure.is_some()
         && plan.nodes.iter().any(|node| node.service.is_some())
         // Other values of `vary` may work.
         && plan.workload.variables.is_empty()
-        && !kinds.any(|kind| outcome.faults.contains_key(kind.name()))
+        && !Count::of_world_faults().any(|kind| outcome.faults.contains_key(kind.name()))
 }
 
 /// The time from the plan's last branch until the faults have ended. Soak runs have none.

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::{NodeId, ProgramCount};
+use quorate_engine::{Count, NodeId};
 use quorate_linux::kernel::RequestKind;
 use quorate_linux::request_points::{CallEvent, CallEventKind, Route};
 use quorate_traffic::{Reply, Shapes, Status};
@@ -132,7 +132,7 @@ impl Replies {
 /// An operator's command may do anything, so it counts as a fault here.
 fn is_disturbed(cx: &Context<'_>) -> bool {
     let counts = cx.kernel.world.faults.counts();
-    let others = [ProgramCount::ReadError.name(), "command_done", "command_failed"];
+    let others = [Count::ReadError.name(), "command_done", "command_failed"];
     has_met_faults(cx) || others.iter().any(|name| counts.contains_key(name))
 }
 

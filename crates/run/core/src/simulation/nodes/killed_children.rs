@@ -3,7 +3,7 @@
 //! Linux takes the largest process. Sizes depend on the host, so here the plan chooses.
 
 use nix::libc::SIGKILL;
-use quorate_engine::{Nanos, NodeId, ProgramCount};
+use quorate_engine::{Count, Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
 use super::services::ending_signal;
@@ -30,7 +30,7 @@ impl Nodes {
         let position = (kill.child? as usize).checked_rem(children.len())?;
         let (pid, victim) = cx.kernel.kill_process(children[position]);
         program.down_with_child = Some(kill.down);
-        cx.count(ProgramCount::Kill.name(), 1);
+        cx.count(Count::Kill.name(), 1);
         let arguments = String::from_utf8_lossy(&victim.arguments);
         let arguments = Vec::from_iter(arguments.split_terminator('\0').map(str::to_owned));
         Some(format!("its process {pid} (`{}`) is killed", quote(&command_line(&arguments))))

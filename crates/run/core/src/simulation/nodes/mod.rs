@@ -15,7 +15,7 @@ use std::ops::Index;
 use std::sync::Arc;
 
 use quorate_engine::trace::{Entity, Kind};
-use quorate_engine::{Count, Nanos, NodeId, ProgramCount, WorldTime};
+use quorate_engine::{Count, Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{Execution, ExitStatus, JobId};
 use regex_lite::Regex;
 
@@ -279,7 +279,7 @@ impl Nodes {
             if let Some(service) = service {
                 service.handle_stop(cx, id);
             }
-            cx.count(ProgramCount::Kill.name(), 1);
+            cx.count(Count::Kill.name(), 1);
             self.hold_program(cx, id, number, kill.down);
         }
     }

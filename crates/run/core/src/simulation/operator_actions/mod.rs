@@ -6,7 +6,7 @@ mod rollouts;
 use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
-use quorate_engine::{Nanos, NodeId, ProgramCount};
+use quorate_engine::{Count, Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
 use self::recreation::Recreation;
@@ -141,7 +141,7 @@ impl Actions {
         record(cx, id, step, at, true);
         if step.resets {
             let connections = cx.kernel.with_network(|net, world| net.reset_connections(world, at));
-            cx.count(ProgramCount::ConnectionReset.name(), connections as u64);
+            cx.count(Count::ConnectionReset.name(), connections as u64);
         }
         if let Some(number) = step.fails_read.filter(|_| cx.may_disrupt()) {
             cx.kernel.storage.disk_mut(at).fail_read(number);
@@ -152,7 +152,7 @@ impl Actions {
         if step.down.is_none() {
             return self.run_command(cx, nodes, id, at);
         }
-        cx.count(ProgramCount::Stop.name(), 1);
+        cx.count(Count::Stop.name(), 1);
         self.stop(cx, nodes, at)
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_engine::{Nanos, ProgramCount, WorldTime};
+use quorate_engine::{Count, Nanos, WorldTime};
 
 use super::{Actions, RETRY_DELAY, step};
 use crate::plan::{ActionStep, Plan, Replacement, ScheduledAction, Strategy, Version};
@@ -154,9 +154,9 @@ fn max_wait(plan: &Plan) -> Nanos {
 
 pub(super) fn note_end(cx: &mut Context<'_>, version: Version, is_complete: bool) {
     let (counter, text) = match version {
-        Version::New if is_complete => (ProgramCount::UpgradeDone, "the upgrade is complete"),
-        Version::New => (ProgramCount::UpgradeInterrupted, "the upgrade is given up half way"),
-        Version::Old => (ProgramCount::RollbackDone, "the rollback is complete"),
+        Version::New if is_complete => (Count::UpgradeDone, "the upgrade is complete"),
+        Version::New => (Count::UpgradeInterrupted, "the upgrade is given up half way"),
+        Version::Old => (Count::RollbackDone, "the rollback is complete"),
     };
     cx.count(counter.name(), 1);
     cx.note(|| text.to_owned());

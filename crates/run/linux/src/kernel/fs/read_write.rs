@@ -6,7 +6,7 @@ use std::path::Path;
 use nix::errno::Errno;
 use nix::libc;
 use quorate_vfs::SECTOR_BYTES;
-use quorate_world::ProgramCount;
+use quorate_world::Count;
 use quorate_world::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
@@ -55,7 +55,7 @@ impl Storage {
             read
         };
         if inode.is_on_disk && self.disks[self.node].next_read_fails(world.now) {
-            world.faults.count_name(ProgramCount::ReadError.name(), 1);
+            world.faults.count_name(Count::ReadError.name(), 1);
             self.trace_operation(world, id, |path| read_of(path, len), Some(Errno::EIO));
             return Err(Errno::EIO);
         }

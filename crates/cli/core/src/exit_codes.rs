@@ -40,8 +40,7 @@ impl Exit {
         let kinds = report.failures.iter().map(|finding| Exit::from(finding.kind));
         let failed = kinds.fold(Exit::Success, Exit::and);
         // The requested seeds or marks are incomplete, so the campaign has no verdict yet.
-        let unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
-        let open = unfinished || !shortcomings(report).is_empty();
+        let open = report.ended.is_unfinished() || !shortcomings(report).is_empty();
         failed.and(if open { Exit::Undecided } else { Exit::Success })
     }
 

@@ -62,7 +62,7 @@ impl Interrupt {
     }
 
     /// Sets the [flag](Interrupt::flag), but cancels nothing else.
-    pub(crate) fn stop_work(&self) {
+    fn stop_work(&self) {
         self.stop.store(true, Relaxed);
     }
 

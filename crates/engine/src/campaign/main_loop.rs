@@ -24,7 +24,7 @@ use crate::stopwatch::Stopwatch;
 
 /// The function that a campaign calls after each counted run. It gets the report up to that run,
 /// and how the run failed, if it did. The campaign goes on meanwhile. The function may add to the
-/// report's entry of a failure.
+/// report's entry of a failure, and say that the system [cannot start](Ended::CannotStart).
 pub type Observer<'a, S> = &'a mut dyn FnMut(&mut Report, Option<Failed<S>>);
 
 /// Gets the subject's name and the findings of each counted run, before the observer sees that run.
@@ -152,6 +152,8 @@ impl<'a, S: Subject> Campaign<'a, S> {
             Some(Ended::TooManyFailures)
         } else if self.options.queue(self.report).left() == Some(0) {
             Some(Ended::Complete)
+        } else if self.cannot_start() {
+            Some(Ended::CannotStart)
         } else if self.has_hung || self.is_stopped() {
             Some(Ended::Stopped)
         } else if self.is_time_over() {
@@ -245,6 +247,7 @@ impl<'a, S: Subject> Campaign<'a, S> {
     /// waiting. So a user who has asked to stop waits for at most one.
     fn is_round_over(&self, task: Task, is_new_failure: bool) -> bool {
         self.has_enough_failures()
+            || self.cannot_start()
             || self.has_hung
             || is_new_failure && self.is_stopped()
             || self.is_extension_over(task.batch)
@@ -258,6 +261,10 @@ impl<'a, S: Subject> Campaign<'a, S> {
 
     fn has_enough_failures(&self) -> bool {
         self.report.failures.len() >= self.options.max_failures.get()
+    }
+
+    fn cannot_start(&self) -> bool {
+        self.report.ended == Ended::CannotStart
     }
 
     fn is_stopped(&self) -> bool {

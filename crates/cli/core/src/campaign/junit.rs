@@ -46,7 +46,7 @@ pub(super) fn write_results(
     ended: Ended,
     is_merge: bool,
 ) -> Result<(), Error> {
-    if matches!(ended, Ended::InPart | Ended::Stopped) {
+    if ended.is_unfinished() {
         suites.push(match is_merge {
             true => Suite::of_error("shards", "some shards have not ended"),
             false => Suite::of_error("campaign", NOT_ENDED),

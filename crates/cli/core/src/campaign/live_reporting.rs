@@ -450,7 +450,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             Ended::TooManyFailures => {
                 Some(format!(" --max-failures {}", 2 * report.failures.len()))
             }
-            Ended::InPart | Ended::Stopped => Some(String::new()),
+            _ => Some(String::new()),
         };
         let resume = self.file.zip(more).map(|(file, more)| {
             let file = shell_path(file);
@@ -478,7 +478,7 @@ fn how_to_continue_shard(ended: Ended) -> Option<&'static str> {
         Ended::TooManyFailures => {
             Some("the same command with --continue and a larger --max-failures")
         }
-        Ended::InPart | Ended::Stopped => Some("the same command with --continue"),
+        _ => Some("the same command with --continue"),
     }
 }
 

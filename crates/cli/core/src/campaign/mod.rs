@@ -333,14 +333,13 @@ pub fn run_with<S: Subject + 'static>(
     let mut observer = Observer::new(&campaign, &interrupt, reporter, findings, assurance, output);
     let mut report = campaign.report.clone();
     observer.begin(&report);
-    let on_run = &mut |report: &mut _, failed| {
+    let on_run = &mut |report: &mut Report, failed| {
         observer.on_run(report, failed);
         if detail.cluster.is_some_and(|it| it.cannot_start(report))
             && campaign.plan.seeds != Some(1)
             && campaign.sharing.is_none()
         {
-            // `Ended` is released, also in files, so this reason cannot have a variant of its own.
-            interrupt.stop_work();
+            report.ended = Ended::CannotStart;
             if output.is_json() {
                 output.message("the campaign ends: the services do not start even without faults");
             }
@@ -362,7 +361,7 @@ pub fn run_with<S: Subject + 'static>(
         })
     });
     let mut completion_time = Duration::ZERO;
-    if ran.is_ok() && report.failures.is_empty() && report.ended != Ended::Stopped {
+    if ran.is_ok() && report.failures.is_empty() && !report.ended.is_unfinished() {
         let watch = Stopwatch::start();
         interrupt.cancelling(|| (extras.complete)(&report));
         completion_time = watch.elapsed();

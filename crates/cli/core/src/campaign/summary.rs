@@ -416,10 +416,8 @@ impl Summary<'_> {
             Ended::TimeLimit => ", until time ran out",
             Ended::TooManyFailures => ", until --max-failures was reached",
             Ended::InPart => ", in only some of the shards",
-            Ended::Stopped if self.cluster.is_some_and(|it| it.cannot_start(report)) => {
-                ", where the services do not start even without faults"
-            }
-            Ended::Stopped => ", until it was stopped",
+            Ended::CannotStart => ", where the services do not start even without faults",
+            _ => ", until it was stopped",
         };
         let mut runs = plural(total.seeds, "run");
         if report.shard != Shard::WHOLE {

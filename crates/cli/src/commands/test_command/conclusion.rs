@@ -66,7 +66,7 @@ impl<'a> Conclusion<'a> {
     }
 
     pub(super) fn exit(&self) -> Exit {
-        let is_unfinished = matches!(self.report.ended, Ended::Stopped | Ended::InPart);
+        let is_unfinished = self.report.ended.is_unfinished();
         if self.fails_natively() {
             Exit::Violation
         } else if !self.report.failures.is_empty() {

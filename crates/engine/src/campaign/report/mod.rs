@@ -55,6 +55,7 @@ pub struct Report {
 /// counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Ended {
     /// All seeds were run.
     Complete,
@@ -64,8 +65,19 @@ pub enum Ended {
     TooManyFailures,
     /// Only some of the campaign's shards are here; others run the rest.
     InPart,
+    /// The system does not start even without faults, so further runs would only repeat that. An
+    /// [observer](super::Observer) ends the campaign by setting this.
+    CannotStart,
     /// The campaign was stopped, or is still running.
     Stopped,
+}
+
+impl Ended {
+    /// Whether runs are missing although no limit was reached.
+    #[must_use]
+    pub fn is_unfinished(self) -> bool {
+        matches!(self, Ended::InPart | Ended::CannotStart | Ended::Stopped)
+    }
 }
 
 /// One scenario's part of a campaign.

@@ -121,7 +121,7 @@ impl<'a> Conclusion<'a> {
                 Ended::Complete => "--runs has ended the sweep",
                 Ended::TimeLimit => "--for has ended the sweep",
                 Ended::TooManyFailures => "--max-failures has ended the sweep",
-                Ended::InPart | Ended::Stopped => "the sweep was stopped",
+                _ => "the sweep was stopped",
             };
             return Some(format!("{reason}, with {} left", plural(left, "run")));
         }

@@ -93,7 +93,7 @@ pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
         return list(&names, output);
     }
     let pairs = Pairs { inputs: |reached| pairs(reached).collect(), features: feature_pairs };
-    let extras = Extras { pairs, ..Extras::default() };
+    let extras: Extras<'_> = Extras { pairs, ..Extras::default() };
     let find = &|name: &str, _: &_, _: Option<&_>| Ok(Scenario::find(name)?);
     let exit = junit::recording_errors(args.campaign.junit.as_deref(), "sim", || {
         campaign::run(names, DEFAULT_SEEDS, find, &args.campaign(), extras, output)

@@ -16,10 +16,13 @@ use quorate_history::Error;
 
 use super::jobs::task::schedule_of;
 use super::jobs::workers::{Spawn, Workers};
+use super::outcome::findings::RunFindings;
 use super::report::run_tally::nanos;
 use super::seeds::seed_queue::Task;
 use super::subject::{Schedule as _, Store as _, Subject};
-use super::{CampaignOptions, Counted, Ended, Failed, Found, Report, Searches};
+use super::{
+    CampaignOptions, Counted, Ended, Failed, Findings, Found, NoFindings, Report, Searches,
+};
 use crate::stopwatch::Stopwatch;
 
 /// The function that a campaign calls after each counted run. It gets the report up to that run,
@@ -28,7 +31,7 @@ use crate::stopwatch::Stopwatch;
 pub type Observer<'a, S> = &'a mut dyn FnMut(&mut Report, Option<Failed<S>>);
 
 /// Gets the subject's name and the findings of each counted run, before the observer sees that run.
-type OnFindings<'a> = &'a dyn Fn(&str, &serde_json::Value);
+type OnFindings<'a> = &'a dyn Fn(&str, &RunFindings);
 
 impl<S: Subject + 'static> CampaignOptions<S> {
     /// Runs the campaign until all is done, the time is over, there are enough failures, `stop` is
@@ -61,20 +64,22 @@ impl<S: Subject + 'static> CampaignOptions<S> {
         stop: &AtomicBool,
         observer: Observer<'_, S::Schedule>,
     ) -> Result<(), Error> {
-        self.resume_with_findings(report, searches, stop, observer, &|_, _| {})
+        self.resume_with_findings(report, searches, stop, observer, &|_, NoFindings {}| {})
     }
 
-    /// The same for a front end with [findings](super::Findings).
+    /// The same for a front end with [`Findings`].
     #[doc(hidden)]
     #[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
-    pub fn resume_with_findings(
+    pub fn resume_with_findings<F: Findings>(
         &self,
         report: &mut Report,
         searches: &Searches,
         stop: &AtomicBool,
         observer: Observer<'_, S::Schedule>,
-        on_findings: OnFindings<'_>,
+        on_findings: &dyn Fn(&str, F),
     ) -> Result<(), Error> {
+        let on_findings =
+            &|subject: &str, findings: &RunFindings| on_findings(subject, findings.get());
         let mut campaign =
             Campaign { on_findings, ..Campaign::begin(self, report, searches, stop, observer) };
         // Nothing joins these threads, so one that hangs can be left behind.

@@ -49,7 +49,7 @@ pub use outcome::calls::{Call, CallTable};
 pub use outcome::failure::{Failure, FailureKind};
 pub use outcome::fault_points::{Aim, PointCounts, PointsOfRun};
 #[doc(hidden)]
-pub use outcome::findings::{Findings, RunCounts};
+pub use outcome::findings::{Findings, NoFindings, RunCounts};
 #[doc(hidden)]
 pub use outcome::foreign_text::Source;
 pub use outcome::fork::Fork;

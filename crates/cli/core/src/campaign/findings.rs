@@ -8,6 +8,9 @@ use quorate_engine::campaign::{Findings, ScenarioReport};
 use quorate_history::Error;
 use serde_json::{Value, json};
 
+/// Findings as a record has them, by the names of its scenarios.
+pub(super) type Stored = BTreeMap<String, Value>;
+
 /// The findings so far, by the names of the scenarios. A campaign adds to them between the calls of
 /// its [`Reporter`](super::Reporter), so they are always those of the runs in its report.
 #[derive(Default)]
@@ -32,32 +35,9 @@ impl<F: Findings> CampaignFindings<F> {
     pub fn add(&self, scenario: &str, findings: F) {
         self.0.borrow_mut().entry(scenario.to_owned()).or_default().merge(findings);
     }
-}
-
-/// Findings as a record has them, by the names of its scenarios.
-pub(super) type Stored = BTreeMap<String, Value>;
-
-/// What a campaign does with findings of any type.
-pub trait Collector {
-    fn add_run(&self, scenario: &str, findings: &Value);
 
     /// Adds those of one scenario of the record in `file`.
-    fn add_stored(
-        &self,
-        scenario: &ScenarioReport,
-        stored: &Stored,
-        file: &dyn Display,
-    ) -> Result<(), Error>;
-
-    fn to_stored(&self) -> Stored;
-}
-
-impl<F: Findings> Collector for CampaignFindings<F> {
-    fn add_run(&self, scenario: &str, findings: &Value) {
-        self.add(scenario, F::deserialize(findings).expect("the run is one of this front end"));
-    }
-
-    fn add_stored(
+    pub(super) fn add_stored(
         &self,
         scenario: &ScenarioReport,
         stored: &Stored,
@@ -78,7 +58,7 @@ impl<F: Findings> Collector for CampaignFindings<F> {
         Ok(())
     }
 
-    fn to_stored(&self) -> Stored {
+    pub(super) fn to_stored(&self) -> Stored {
         self.0.borrow().iter().map(|(name, findings)| (name.clone(), json!(findings))).collect()
     }
 }

@@ -18,7 +18,7 @@ use quorate_history::Error;
 use quorate_history::program_name::quorate;
 use quorate_history::user_text::shell_path;
 
-use super::findings::{Collector, Stored};
+use super::findings::Stored;
 use super::pooling::{AfterRun, Pooling};
 use super::reporter::Reporter;
 use super::shared_directory::{Ending, ShardFolder};
@@ -72,7 +72,7 @@ pub(crate) struct Observer<'a, S: Subject> {
     campaign: &'a Campaign<S>,
     interrupt: &'a Interrupt,
     reporter: Option<&'a dyn Reporter<S>>,
-    findings: Option<&'a dyn Collector>,
+    findings: &'a dyn Fn() -> Stored,
     assurance: &'a dyn Fn(&Report) -> Assurance,
     output: &'a Output,
     progress: Progress,
@@ -97,7 +97,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         campaign: &'a Campaign<S>,
         interrupt: &'a Interrupt,
         reporter: Option<&'a dyn Reporter<S>>,
-        findings: Option<&'a dyn Collector>,
+        findings: &'a dyn Fn() -> Stored,
         assurance: &'a dyn Fn(&Report) -> Assurance,
         output: &'a Output,
     ) -> Observer<'a, S> {
@@ -391,7 +391,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.report.set_processor_time(self.processor_time());
         record.runs = self.campaign.runs;
         record.searches = self.campaign.searches.read(Clone::clone);
-        record.findings = self.findings.map(Collector::to_stored).unwrap_or_default();
+        record.findings = (self.findings)();
         record.assurance = (self.assurance)(report);
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();

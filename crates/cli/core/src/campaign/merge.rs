@@ -16,7 +16,7 @@ use std::path::PathBuf;
 
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
-    Ended, MergeError, Merged, Overlap, Record, Report, merge, uneven_shards,
+    Ended, Findings, MergeError, Merged, Overlap, Record, Report, merge, uneven_shards,
 };
 use quorate_history::Error;
 use quorate_history::program_name::quorate;
@@ -26,16 +26,16 @@ use super::coverage::Covered;
 use super::reporter::Reporter;
 use super::shared_directory::{Ending, ShardFolder};
 use super::summary::{self, Detail};
-use super::{Collector, Extras, finished_shards, lcov, searches};
+use super::{CampaignFindings, Extras, finished_shards, lcov, searches};
 use crate::exit_codes::Exit;
 use crate::output::Output;
 
 /// Merges the campaigns at these paths. A shared directory stands for its shards.
-pub(crate) fn run<S: Subject>(
+pub(crate) fn run<S: Subject, F: Findings>(
     paths: &[PathBuf],
     launch: Option<&str>,
     detail: Detail<'_>,
-    Extras { show, lcov_file, findings, .. }: Extras<'_>,
+    Extras { show, lcov_file, findings, .. }: Extras<'_, F>,
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
@@ -98,7 +98,7 @@ impl Inputs {
 fn add_up(
     inputs: &Inputs,
     command: Option<&str>,
-    findings: Option<&dyn Collector>,
+    findings: Option<&CampaignFindings<impl Findings>>,
     output: &Output,
 ) -> Result<Report, Error> {
     let Inputs { paths, files, records, shards } = inputs;
@@ -151,7 +151,11 @@ fn add_up(
 }
 
 /// Takes those of the runs that the sum counts, or a test could seem to fail more often than it ran.
-fn add_findings(inputs: &Inputs, overlaps: &[Overlap], sum: &dyn Collector) -> Result<(), Error> {
+fn add_findings(
+    inputs: &Inputs,
+    overlaps: &[Overlap],
+    sum: &CampaignFindings<impl Findings>,
+) -> Result<(), Error> {
     for (position, record) in inputs.records.iter().enumerate() {
         for scenario in &record.report.scenarios {
             let mut own = overlaps.iter().filter(|overlap| overlap.left_out == position);

@@ -36,8 +36,8 @@ use clap::{ArgGroup, Args};
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
-    self, Assurance, Batch, CampaignOptions, Ended, Plan, Record, Report, Searches, Shard,
-    ShardError,
+    self, Assurance, Batch, CampaignOptions, Ended, Findings, NoFindings, Plan, Record, Report,
+    Searches, Shard, ShardError,
 };
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
@@ -46,7 +46,7 @@ use quorate_history::user_text::shell_path;
 pub use self::assurance::{assurance_rows, qualified_pass};
 pub use self::counted_runs::{SummaryList, known_failure_lines, mark_warnings, unmet_requests};
 use self::coverage::Covered;
-pub use self::findings::{CampaignFindings, Collector};
+pub use self::findings::CampaignFindings;
 use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
 pub use self::recorded_day::recorded_day;
@@ -200,8 +200,7 @@ impl CampaignArgs {
 type Finder<'a, S> = &'a dyn Fn(&str, &Path, Option<&Record>) -> Result<S, Error>;
 
 /// What only some commands add to a campaign.
-#[derive(Clone, Copy)]
-pub struct Extras<'a> {
+pub struct Extras<'a, F = NoFindings> {
     /// The options that `--resume` needs again, each after a space.
     pub repeated: &'a str,
     /// Prints more about the runs, before the summary.
@@ -212,7 +211,7 @@ pub struct Extras<'a> {
     /// The coverage is written to this file.
     pub lcov_file: Option<&'a Path>,
     pub cluster: Option<ClusterDetail<'a>>,
-    pub findings: Option<&'a dyn Collector>,
+    pub findings: Option<&'a CampaignFindings<F>>,
     /// Makes the further runs that a pass needs, and adds to the findings. It is called once the
     /// campaign's own runs have passed, and before those are saved for the last time.
     pub complete: &'a dyn Fn(&Report),
@@ -220,7 +219,7 @@ pub struct Extras<'a> {
     pub assurance: &'a dyn Fn(&Report) -> Assurance,
 }
 
-impl Default for Extras<'_> {
+impl<F> Default for Extras<'_, F> {
     fn default() -> Self {
         Extras {
             repeated: "",
@@ -238,25 +237,24 @@ impl Default for Extras<'_> {
 
 /// Runs a campaign and prints its summary, or merges campaigns. Without `--runs` and `--for`, each
 /// subject gets `default_seeds`. A command calls this within [`junit::recording_errors`].
-pub fn run<S: Subject + 'static>(
+pub fn run<S: Subject + 'static, F: Findings>(
     names: Vec<String>,
     default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
-    extras: Extras<'_>,
+    extras: Extras<'_, F>,
     output: &Output,
 ) -> Result<Exit, Error> {
     run_with(names, default_seeds, find, args, extras, None, output)
 }
 
 /// Like [`run`], for a command that may have texts of its own.
-#[doc(hidden)]
-pub fn run_with<S: Subject + 'static>(
+pub fn run_with<S: Subject + 'static, F: Findings>(
     names: Vec<String>,
     default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
-    extras: Extras<'_>,
+    extras: Extras<'_, F>,
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
@@ -330,7 +328,8 @@ pub fn run_with<S: Subject + 'static>(
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));
     }
-    let mut observer = Observer::new(&campaign, &interrupt, reporter, findings, assurance, output);
+    let stored = &|| findings.map(CampaignFindings::to_stored).unwrap_or_default();
+    let mut observer = Observer::new(&campaign, &interrupt, reporter, stored, assurance, output);
     let mut report = campaign.report.clone();
     observer.begin(&report);
     let on_run = &mut |report: &mut Report, failed| {
@@ -346,9 +345,9 @@ pub fn run_with<S: Subject + 'static>(
         }
     };
     let Campaign { searches, options, .. } = &campaign;
-    let on_findings = &|scenario: &str, of_run: &_| {
+    let on_findings = &|scenario: &str, of_run: F| {
         if let Some(findings) = findings {
-            findings.add_run(scenario, of_run);
+            findings.add(scenario, of_run);
         }
     };
     let ran =

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::abridged::run_abridged_first;
 use crate::campaign::investigation::nondeterminism;
+use crate::campaign::outcome::findings::RunFindings;
 use crate::campaign::search::Observed;
 use crate::campaign::search::corpus::Lineage;
 use crate::campaign::subject::{RunFor, Schedule, Subject};
@@ -40,11 +41,12 @@ pub struct RunRequest {
 pub struct Counted {
     pub(crate) tally: Tally,
     pub(crate) failure: Option<Failure>,
-    /// The key under which the failure is grouped; empty if there is none.
+    /// The key under which the failure is grouped; empty if there is none. A failure that has come
+    /// from another process no longer has the case for it.
     pub(crate) group: String,
     /// Whether only the [abridged](Schedule::abridged) form of the schedule has the failure.
     pub(crate) fails_abridged: bool,
-    pub(crate) findings: Option<serde_json::Value>,
+    pub(crate) findings: Option<RunFindings>,
     pub(crate) observed: Observed,
     /// See [`Schedule::checkpoints`].
     pub(crate) checkpoints: Vec<(Seed, BranchPoint)>,

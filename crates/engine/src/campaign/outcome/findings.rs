@@ -1,27 +1,91 @@
 //! What a run tells the front end that has planned it, beside its verdict.
 //!
-//! Each front end has its own type. The engine only carries it from a job to the campaign's caller,
-//! and does so as JSON: the job may be another process, and the released traits can get no further
-//! associated type.
+//! Each front end has its own type, and several of them share one subject. So the engine carries
+//! findings from a job to the campaign's caller without knowing their type.
 
+use std::any::Any;
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::ops::Deref;
 
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
 
 /// The findings of one run, or of many. The default is that of no run.
-pub trait Findings: Clone + Default + Serialize + DeserializeOwned {
+pub trait Findings:
+    Clone + Debug + Default + Serialize + DeserializeOwned + Send + Sync + 'static
+{
     /// Adds those of other runs. Their order must not matter, since shards are merged in any.
     fn merge(&mut self, other: Self);
 
-    /// The entries of `reached` that the released JSON has for them.
+    /// The entries of `reached` that a campaign's JSON has for them.
     fn to_marks(&self) -> BTreeMap<String, u64>;
 
     /// Recovers them from those entries, for a merge: a campaign of 0.6.0 has nothing else, and one of a
     /// later build may have other fields. `None` if its campaigns are never merged.
     fn from_marks(_marks: &BTreeMap<String, u64>) -> Option<Self> {
         None
+    }
+}
+
+/// For a caller that wants none. It ignores whatever a job sends.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct NoFindings {}
+
+impl Findings for NoFindings {
+    fn merge(&mut self, _: NoFindings) {}
+
+    fn to_marks(&self) -> BTreeMap<String, u64> {
+        BTreeMap::new()
+    }
+}
+
+/// The findings of a run, on their way to the code that knows their type.
+#[derive(Debug)]
+pub(crate) enum RunFindings {
+    Own(Box<dyn AnyFindings>),
+    /// A job in another process has sent them.
+    Received(Value),
+}
+
+pub(crate) trait AnyFindings: Any + Debug + Send + Sync {
+    fn to_json(&self) -> Value;
+}
+
+impl<F: Findings> AnyFindings for F {
+    fn to_json(&self) -> Value {
+        serde_json::json!(self)
+    }
+}
+
+impl RunFindings {
+    /// Findings of another type say nothing to this front end.
+    pub(crate) fn get<F: Findings>(&self) -> F {
+        match self {
+            RunFindings::Own(own) => {
+                let own: &dyn Any = &**own;
+                own.downcast_ref().cloned().unwrap_or_default()
+            }
+            RunFindings::Received(json) => {
+                F::deserialize(json).expect("the job runs the campaign's front end")
+            }
+        }
+    }
+}
+
+impl Serialize for RunFindings {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            RunFindings::Own(own) => own.to_json().serialize(serializer),
+            RunFindings::Received(json) => json.serialize(serializer),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for RunFindings {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Value::deserialize(deserializer).map(RunFindings::Received)
     }
 }
 

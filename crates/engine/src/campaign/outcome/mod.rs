@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
+use self::findings::RunFindings;
 use super::{Failure, Feature, Findings, Inherited, LineHits, PointsOfRun, Signature};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
@@ -96,7 +97,7 @@ pub struct Outcome {
     #[doc(hidden)]
     pub cut_short: Option<CutShort>,
     /// The front end's [`Findings`].
-    pub(crate) findings: Option<serde_json::Value>,
+    pub(crate) findings: Option<RunFindings>,
 }
 
 /// Where a run has been since its last fork.
@@ -149,16 +150,15 @@ impl Outcome {
     #[doc(hidden)]
     #[must_use]
     pub fn findings<F: Findings>(&self) -> F {
-        let read = |json| F::deserialize(json).expect("a run has the findings of one front end");
-        self.findings.as_ref().map(read).unwrap_or_default()
+        self.findings.as_ref().map(RunFindings::get).unwrap_or_default()
     }
 
-    /// Hands findings to the front end, and writes the marks that the released JSON has for them.
+    /// Hands findings to the front end, and writes the marks that a campaign's JSON has for them.
     #[doc(hidden)]
     pub fn add_findings<F: Findings>(&mut self, mut findings: F) {
         findings.merge(self.findings());
         self.marks.extend(findings.to_marks());
-        self.findings = Some(serde_json::json!(findings));
+        self.findings = Some(RunFindings::Own(Box::new(findings)));
     }
 
     /// Adds lines to the message of the run's failure, which keeps its signature.

@@ -19,7 +19,6 @@ use quorate_engine::campaign::{
     Standing,
 };
 use quorate_history::Error;
-use serde::Deserialize as _;
 
 use crate::{Cluster, ClusterFindings, Plan};
 
@@ -40,8 +39,7 @@ pub fn run_campaign(
     observer: Observer<'_, Plan>,
 ) -> Result<(Report, Assurance), Error> {
     let all = RefCell::new(BTreeMap::<String, ClusterFindings>::new());
-    let add = |name: &str, json: &serde_json::Value| {
-        let findings = ClusterFindings::deserialize(json).expect("the run is one of a cluster");
+    let add = |name: &str, findings: ClusterFindings| {
         all.borrow_mut().entry(name.to_owned()).or_default().merge(findings);
     };
     let mut report = Report::empty(options);

@@ -14,6 +14,7 @@ mod command_reference;
 mod commands;
 #[cfg(all(test, feature = "store"))]
 mod flag_tests;
+mod test_settings;
 
 use std::env;
 use std::ffi::OsString;
@@ -53,7 +54,8 @@ pub fn execute(name: String, line: Vec<OsString>) -> ExitCode {
     let revealed = |word: OsString| {
         word.to_str().map(|it| secrets::reveal(it).into_owned().into()).unwrap_or(word)
     };
-    let line = Vec::from_iter(line.into_iter().map(revealed));
+    let mut line = Vec::from_iter(line.into_iter().map(revealed));
+    test_settings::take_from(&mut line);
     let grammar = args::grammar_for(&line).color(help::color());
     let line = help::with_help_flag(line);
     if let Some(version) = store::etcd_version(&line) {

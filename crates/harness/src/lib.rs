@@ -102,7 +102,7 @@ mod results;
 mod role;
 mod storage;
 mod test_files;
-mod wording;
+mod vocabulary;
 
 #[doc(hidden)]
 pub use assertions::{AssertionKind, AssertionSite};

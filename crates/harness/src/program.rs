@@ -1,7 +1,7 @@
 //! Finds the program `quorate`, and runs its commands.
 
 use std::env;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::path::{self, Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::options::variable;
 use crate::role;
 use crate::test_files::TestFiles;
-use crate::wording::Wording;
+use crate::vocabulary::Vocabulary;
 
 /// A command's messages are captured with the test's output until then. Later ones are shown at once,
 /// since somebody is waiting.
@@ -33,7 +33,7 @@ pub(crate) struct Program<'a> {
     /// That of the built-in engine. `path` is then the shell, since Linux refuses to execute a new
     /// file while the child of another thread still has it open.
     script: Option<String>,
-    wording: &'static Wording,
+    vocabulary: &'static Vocabulary,
 }
 
 /// quorate's exit codes, as `docs/formats.md` has them.
@@ -54,18 +54,18 @@ pub(crate) struct Finished {
 impl<'a> Program<'a> {
     pub(crate) fn find(
         files: &'a TestFiles,
-        wording: &'static Wording,
+        vocabulary: &'static Vocabulary,
     ) -> Result<Program<'a>, String> {
         let path = match variable("QUORATE") {
             Some(name) if !name.contains('/') => name.into(),
             Some(path) => path::absolute(path).map_err(|error| format!("QUORATE: {error}"))?,
             None if cfg!(feature = "engine") => {
                 let script = Some(files.write_engine_script()?);
-                return Ok(Program { files, path: "/bin/sh".into(), script, wording });
+                return Ok(Program { files, path: "/bin/sh".into(), script, vocabulary });
             }
             None => "quorate".into(),
         };
-        let program = Program { files, path, script: None, wording };
+        let program = Program { files, path, script: None, vocabulary };
         program.check_version()?;
         Ok(program)
     }
@@ -86,7 +86,9 @@ impl<'a> Program<'a> {
         &self,
         arguments: impl IntoIterator<Item: AsRef<OsStr>>,
     ) -> Result<Finished, String> {
-        self.start(arguments).map_err(|error| format!("cannot run quorate: {error}"))
+        let own = arguments.into_iter().map(|word| word.as_ref().to_owned());
+        self.start(self.vocabulary.arguments().map(OsString::from).chain(own))
+            .map_err(|error| format!("cannot run quorate: {error}"))
     }
 
     fn start(&self, arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<Finished> {
@@ -98,9 +100,8 @@ impl<'a> Program<'a> {
         let mut child = command.spawn()?;
         let messages = child.stderr.take().expect("it is piped");
         let test = self.files.name.clone();
-        let wording = self.wording;
-        let show = move |line| role::log(&format!("{test}: {line}"));
-        let read = move || read_messages(messages, QUIET_TIME, wording, show);
+        let show = move |line: &str| role::log(&format!("{test}: {line}"));
+        let read = move || read_messages(messages, show);
         let reader = thread::Builder::new().spawn(read)?;
         let output = child.wait_with_output()?;
         let mut stderr = reader.join().unwrap_or_default();
@@ -143,21 +144,14 @@ pub(crate) fn plain_command(program: &Path, files: &TestFiles) -> Command {
     command
 }
 
-/// Returns all messages as they are, and shows those that come after the quiet time.
-fn read_messages(
-    stream: impl Read,
-    quiet_time: Duration,
-    wording: &Wording,
-    mut show: impl FnMut(String),
-) -> String {
+/// Returns all messages, and shows those that come after the quiet time.
+fn read_messages(stream: impl Read, show: impl Fn(&str)) -> String {
     let begun = Instant::now();
     let mut messages = String::new();
     for line in BufReader::new(stream).split(b'\n').map_while(Result::ok) {
         let line = String::from_utf8_lossy(&line);
-        if begun.elapsed() >= quiet_time
-            && let Some(line) = wording.reword(&line)
-        {
-            show(line);
+        if begun.elapsed() >= QUIET_TIME {
+            show(&line);
         }
         messages.extend([&*line, "\n"]);
     }
@@ -170,19 +164,4 @@ fn release(text: &str) -> Option<(u32, u32)> {
         let mut numbers = word.split('.');
         Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::wording::STORAGE;
-
-    #[test]
-    fn late_messages_are_worded_like_a_report() {
-        let printed = "to continue: quorate crash --resume campaign.json\nraise --samples\n";
-        let mut shown = Vec::new();
-        let show = |line| shown.push(line);
-        assert_eq!(read_messages(printed.as_bytes(), Duration::ZERO, &STORAGE, show), printed);
-        assert_eq!(shown, ["raise Storage::samples"]);
-    }
 }

@@ -11,7 +11,7 @@ use crate::options::{Options, variable};
 use crate::program::{Exit, Program};
 use crate::results::{Evidence, MAX_ROUNDS, Record, print_summary};
 use crate::test_files::{TestFiles, checksum, shell_word};
-use crate::wording;
+use crate::vocabulary;
 
 /// Stands for the path of the script in a saved failure, and so lets it move to another machine.
 pub(super) const SCRIPT: &str = "QUORATE_HARNESS_SCRIPT";
@@ -42,7 +42,7 @@ pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Resu
     let settings = format!("{}{:?}", file.to_toml(), options.known_failures);
     let campaign = Campaign {
         files,
-        quorate: Program::find(files, &wording::CLUSTER)?,
+        quorate: Program::find(files, &vocabulary::CLUSTER)?,
         options,
         script: saved_run::within_string(&shell_word(&files.role_script())),
         stamp: format!("# quorate-harness, with the settings {}\n", checksum(&settings)),
@@ -85,14 +85,14 @@ impl Campaign<'_> {
         let finished = self.quorate.run(words.into_iter().chain(self.options.flags()))?;
         match finished.exit {
             Exit::Passed => {
-                print_summary(&wording::CLUSTER.apply(&finished.text()));
+                print_summary(&finished.text());
                 Record::read(self.files, &out)
             }
             Exit::Failed => {
                 let saved = self.save(&out).unwrap_or_else(|error| error);
-                Err(wording::CLUSTER.apply(&finished.stdout) + &saved)
+                Err(finished.stdout + &saved)
             }
-            Exit::Undecided | Exit::Error => Err(wording::CLUSTER.apply(&finished.text())),
+            Exit::Undecided | Exit::Error => Err(finished.text()),
         }
     }
 
@@ -148,8 +148,7 @@ impl Campaign<'_> {
         let repro = format!("{again}/repro.toml");
         let out = self.files.path("out");
         let shrunk = self.quorate.run(["shrink", &repro, SHRINK_RUNS_OF_SAVED, "--out", &out])?;
-        let report = if shrunk.exit == Exit::Failed { shrunk.stdout } else { shrunk.text() };
-        Ok(Some(wording::CLUSTER.apply(&report)))
+        Ok(Some(if shrunk.exit == Exit::Failed { shrunk.stdout } else { shrunk.text() }))
     }
 
     fn replay(&self, repro: &[String], flags: &[&str]) -> Result<Value, String> {

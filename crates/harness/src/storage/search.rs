@@ -14,7 +14,7 @@ use crate::options::Options;
 use crate::program::{Exit, Finished, Program, QUIET_TIME, plain_command};
 use crate::results::{Evidence, MAX_ROUNDS, Record, plural, print_summary};
 use crate::test_files::{TestFiles, shell_word};
-use crate::wording;
+use crate::vocabulary;
 
 pub(super) const WRITE_ROLE: &str = "write";
 pub(super) const CHECK_ROLE: &str = "check";
@@ -62,7 +62,7 @@ pub(super) fn run<M: Model>(
         return Err("a storage test needs at least one fault".to_owned());
     }
     let files = &TestFiles::new(number, &options.variables)?;
-    let quorate = Program::find(files, &wording::STORAGE)?;
+    let quorate = Program::find(files, &vocabulary::STORAGE)?;
     let search = Search::<M> { files, quorate, settings, options, model: PhantomData };
     files.saved_failures("txt").iter().try_for_each(|saved| search.try_saved(saved))?;
     search.try_new_cases()
@@ -182,10 +182,7 @@ impl<M: Model> Search<'_, M> {
             }
             (Exit::Undecided, _) => Ok(Outcome::Undecided),
             (Exit::Failed, Some(fault)) => Ok(Outcome::Failed(Failure::Fault(*fault))),
-            _ => {
-                let printed = wording::STORAGE.apply(&finished.text());
-                Err(format!("{printed}\nThe operations:\n{}", case.listing::<M>()))
-            }
+            _ => Err(format!("{}\nThe operations:\n{}", finished.text(), case.listing::<M>())),
         }
     }
 
@@ -211,7 +208,7 @@ impl<M: Model> Search<'_, M> {
     }
 
     fn sweep_for_report(&self, case: &Case, faults: &[StorageFault]) -> Result<String, String> {
-        Ok(wording::STORAGE.apply(&self.sweep(case, faults, "text")?.report()))
+        Ok(self.sweep(case, faults, "text")?.report())
     }
 
     fn sweep(

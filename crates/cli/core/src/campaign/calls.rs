@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::advice::verbose_has_all;
 use quorate_engine::campaign::{Call, CallTable};
 use quorate_history::user_text::printable;
 
@@ -21,7 +22,7 @@ pub(super) fn lines(searches: &ByScenario, is_verbose: bool) -> Vec<String> {
     let mut lines = Vec::from_iter(by_route(&table).map(line));
     if lines.len() > MAX_LINES {
         let more = lines.split_off(MAX_LINES - 1).len();
-        lines.push(format!("and {more} more pairs of services (--verbose has all)"));
+        lines.push(format!("and {more} more pairs of services{}", verbose_has_all()));
     }
     lines
 }

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::advice::Setting;
 use quorate_engine::campaign::{MarkKind, Tally};
 use quorate_history::user_text::printable;
 use serde_json::{Value, json};
@@ -80,7 +81,8 @@ impl SummaryList {
         let mut lines = vec![format!("{}:", self.heading)];
         lines.extend(entries.iter().take(listed).map(line));
         if let more @ 1.. = entries.len().saturating_sub(listed) {
-            lines.push(format!("  and {more} more (--format json has all)"));
+            let hint = Setting::FORMAT.with_value("json").map(|json| format!(" ({json} has all)"));
+            lines.push(format!("  and {more} more{}", hint.unwrap_or_default()));
         }
         lines
     }

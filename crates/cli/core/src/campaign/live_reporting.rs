@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{io, mem};
 
+use quorate_base::advice::Setting;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
@@ -438,7 +439,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         }
         let has_runs_left = self.all_runs().is_some_and(|all| report.total().seeds < all);
         drop(self.progress);
-        if could_not_begin {
+        if could_not_begin || Setting::RESUME.name().is_none() {
             return (self.exit, None);
         }
         if self.campaign.sharing.is_some() {

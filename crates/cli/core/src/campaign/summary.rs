@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use quorate_base::advice::{Setting, verbose_has_all};
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
     Assurance, Counter, Ended, Finding, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Standing,
@@ -333,12 +334,12 @@ impl Summary<'_> {
     }
 
     fn abridged(&self, text: &str, max_lines: usize) -> Vec<String> {
-        const MORE: &str = " … (--verbose has all)";
+        let more = format!(" …{}", verbose_has_all());
         let mut lines = wrapped(text, WIDTH - LABEL_WIDTH);
         if lines.len() > max_lines && !self.is_verbose {
             lines.truncate(max_lines);
             let last = &mut lines[max_lines - 1];
-            *last = wrapped(last, WIDTH - LABEL_WIDTH - MORE.chars().count()).remove(0) + MORE;
+            *last = wrapped(last, WIDTH - LABEL_WIDTH - more.chars().count()).remove(0) + &more;
         }
         lines
     }
@@ -357,7 +358,7 @@ impl Summary<'_> {
             self.lines.push(runs_of(finding, searches));
         }
         if let more @ 1.. = failures.len().saturating_sub(listed) {
-            self.add("", Paint::bold, vec![format!("and {more} more (--verbose has all)")]);
+            self.add("", Paint::bold, vec![format!("and {more} more{}", verbose_has_all())]);
         }
     }
 
@@ -371,12 +372,15 @@ impl Summary<'_> {
         if steps.is_empty() && self.report.failures.is_empty() {
             let rest = merged_by
                 .map(|it| format!("for more runs: {} {it} --resume DIR --for 10m", quorate()));
+            let longer = Setting::FOR
+                .with_value("1h")
+                .map(|it| format!("run longer, for example with {it}"));
             let step = match self.report.ended {
                 Ended::Complete if self.assurance.standing() == Standing::Missing => {
                     "fix what is marked as undecided above"
                 }
                 Ended::Complete if shortcomings(self.report).is_empty() => {
-                    "run longer, for example with --for 1h"
+                    longer.as_deref().unwrap_or("run longer")
                 }
                 Ended::Complete if self.total.empty.contains_key(NO_CHECK) => {
                     "add assertions, clients, `check` or `fails_on`"
@@ -385,7 +389,8 @@ impl Summary<'_> {
                 Ended::InPart => "run the missing shards with --shard K/N",
                 _ => rest.as_deref().unwrap_or("run the same command again"),
             };
-            let tables = if self.is_verbose { "" } else { "; --verbose prints statistics" };
+            let verbose = Setting::VERBOSE.name().filter(|_| !self.is_verbose);
+            let tables = verbose.map(|it| format!("; {it} prints statistics")).unwrap_or_default();
             steps.push(format!("{step}{tables}"));
             steps.extend(self.step_for_output());
             if self.total.counted(Counter::Abridged).is_some() {
@@ -411,10 +416,11 @@ impl Summary<'_> {
 
     fn add_verdict(&mut self) {
         let Summary { report, total, paint, .. } = &*self;
+        let at_limit = Setting::MAX_FAILURES.name().map(|it| format!(", until {it} was reached"));
         let ended = match report.ended {
             Ended::Complete => "",
             Ended::TimeLimit => ", until time ran out",
-            Ended::TooManyFailures => ", until --max-failures was reached",
+            Ended::TooManyFailures => at_limit.as_deref().unwrap_or_default(),
             Ended::InPart => ", in only some of the shards",
             Ended::CannotStart => ", where the services do not start even without faults",
             _ => ", until it was stopped",

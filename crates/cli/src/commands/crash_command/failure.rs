@@ -3,11 +3,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_base::advice::Setting;
 use quorate_cli_core::commands::page_of_text;
 use quorate_cli_core::commands::shrink::Description;
 use quorate_engine::campaign::{Failure, Finding, Investigation, Outcome};
 use quorate_engine::files;
-use quorate_history::user_text::{shell_path, shell_word};
+use quorate_history::user_text::shell_path;
 use quorate_run_core::Plan;
 use quorate_run_crash::{FailureReport, REPORT_FILE};
 
@@ -22,8 +23,9 @@ pub(crate) fn describe(written: &Investigation<Plan>) -> Description {
     };
     let report = report.with_source_lines(&written.schedule).with_file_systems(&written.schedule);
     json["report"] = report.to_json();
-    let flag = format!("--known-failure {}", shell_word(report.known_failure()));
-    let text = format!("{report}{}\n\n{replay}\nignore   {flag}", remarks(&written.failure));
+    let mut text = format!("{report}{}\n\n{replay}", remarks(&written.failure));
+    let ignore = Setting::KNOWN_FAILURE.with_text(report.known_failure());
+    text.extend(ignore.map(|setting| format!("\nignore   {setting}")));
     let warning = save(&report, &text, folder);
     let text = format!("{text}\npage     {}{warning}", shell_path(&written.artifacts.page));
     Description { text, json }

@@ -1,5 +1,6 @@
 //! Makes the run with destroyed data, and says whether the user's check has noticed that.
 
+use quorate_base::advice::Setting;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Standing;
 
@@ -40,7 +41,10 @@ pub(super) fn statement(Control { result, is_required }: &Control) -> Statement 
         ControlResult::Noticed(violation) => {
             (Standing::Shown, format!("with the nodes' data destroyed, a run fails ({violation})"))
         }
-        ControlResult::Interrupted => (doubt, "it was interrupted; --resume makes it".to_owned()),
+        ControlResult::Interrupted => {
+            let advice = Setting::RESUME.name().map(|resume| format!("; {resume} makes it"));
+            (doubt, format!("it was interrupted{}", advice.unwrap_or_default()))
+        }
         ControlResult::Inconclusive(reason) => {
             (doubt, format!("the check is untried on destroyed data: {reason}"))
         }

@@ -14,6 +14,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
+use quorate_base::advice::verbose_has_all;
 use quorate_engine::campaign::{
     Assurance, CampaignOptions, Condition, Ended, Findings as _, Observer, Report, Searches,
     Standing,
@@ -88,7 +89,7 @@ fn listed(mut entries: Vec<(u64, String)>, is_verbose: bool) -> String {
     let mut texts = Vec::from_iter(entries.into_iter().map(|(_, text)| text));
     if texts.len() > MAX_NAMED && !is_verbose {
         let more = texts.split_off(MAX_NAMED).len();
-        texts.push(format!("and {more} more (--verbose has all)"));
+        texts.push(format!("and {more} more{}", verbose_has_all()));
     }
     texts.join("; ")
 }

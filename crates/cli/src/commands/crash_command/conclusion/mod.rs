@@ -4,6 +4,7 @@ mod pass;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_base::advice::Setting;
 use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
 use quorate_cli_core::campaign::qualified_pass;
 use quorate_cli_core::exit_codes::Exit;
@@ -112,16 +113,19 @@ impl<'a> Conclusion<'a> {
             return Some("the command changes no file: give it work, and any input by sh -c 'COMMAND < FILE'".to_owned());
         }
         if self.runs.is_empty() {
-            return Some("these faults apply to no point: add others to --faults".to_owned());
+            return Some(format!("these faults apply to no point: {}", add_other_faults()));
         }
         let total = self.report.total();
         let left = (self.runs.len() as u64).saturating_sub(total.seeds);
         if left > 0 {
             let reason = match self.report.ended {
-                Ended::Complete => "--runs has ended the sweep",
-                Ended::TimeLimit => "--for has ended the sweep",
-                Ended::TooManyFailures => "--max-failures has ended the sweep",
-                _ => "the sweep was stopped",
+                Ended::Complete => "--runs has ended the sweep".to_owned(),
+                Ended::TimeLimit => "--for has ended the sweep".to_owned(),
+                // For a reader who cannot raise the limit, the sweep has done all that it should.
+                Ended::TooManyFailures => {
+                    format!("{} has ended the sweep", Setting::MAX_FAILURES.name()?)
+                }
+                _ => "the sweep was stopped".to_owned(),
             };
             return Some(format!("{reason}, with {} left", plural(left, "run")));
         }
@@ -159,16 +163,18 @@ impl<'a> Conclusion<'a> {
         let mut bounds = Vec::new();
         if self.sweep.sampled_operations() < self.sweep.operations() {
             bounds.push(format!(
-                "{} of {} were sampled, since many are alike (--samples {samples})",
+                "{} of {} were sampled, since many are alike{}",
                 count(self.sweep.sampled_operations() as u64),
                 plural(self.sweep.operations() as u64, "file operation"),
+                in_parentheses(Setting::SAMPLES.with_value(samples)),
             ));
         }
         if faults.contains(&PointFault::PowerLoss) {
             let states = plural(*max_states as u64, "state");
             let name = file_system.name();
             bounds.push(format!(
-                "a power loss tries up to {states} of {name} at each point (--disk-states)"
+                "a power loss tries up to {states} of {name} at each point{}",
+                in_parentheses(Setting::DISK_STATES.name())
             ));
         }
         if let points @ 1.. = self.points_with_untried_states() {
@@ -280,4 +286,12 @@ impl<'a> Conclusion<'a> {
 fn listed_files<'a>(files: impl IntoIterator<Item = &'a String>) -> Option<String> {
     let list = first_of(MAX_NAMED_FILES, files.into_iter().map(shell_path));
     (!list.is_empty()).then_some(list)
+}
+
+fn add_other_faults() -> String {
+    Setting::FAULTS.name().map_or("choose others".to_owned(), |it| format!("add others to {it}"))
+}
+
+fn in_parentheses(setting: Option<String>) -> String {
+    setting.map(|it| format!(" ({it})")).unwrap_or_default()
 }

@@ -10,7 +10,7 @@ use quorate_engine::campaign::Condition::{Control, Judged, Work};
 use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};
 use quorate_run_crash::{Demands, Noticed};
 
-use super::{Conclusion, listed_files};
+use super::{Conclusion, add_other_faults, listed_files};
 
 pub(super) fn assurance_of(conclusion: &Conclusion<'_>) -> Assurance {
     let mut assurance = Assurance::default();
@@ -33,7 +33,7 @@ fn add_work(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
         assurance.add(
             Work,
             Missing,
-            "no fault had any effect on the command: add others to --faults",
+            format!("no fault had any effect on the command: {}", add_other_faults()),
         );
     }
     let survey = conclusion.sweep.survey();

@@ -10,6 +10,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use quorate_base::advice::Setting;
 use quorate_engine::Cancellation;
 use quorate_engine::campaign::{Counted, RunRequest};
 use quorate_engine::stopwatch::RunningChildTime;
@@ -71,7 +72,11 @@ pub(crate) fn run_in_job_process(
             let how = status.filter(|it| !it.success());
             let how = how.map_or(error.to_string(), |it| it.to_string());
             let what = format!("the process of a job has ended twice during this run ({how})");
-            return Some(Err(Error::with_remedy(what, "if memory is short, use fewer --jobs")));
+            let jobs = Setting::JOBS.name().unwrap_or_else(|| "jobs".to_owned());
+            return Some(Err(Error::with_remedy(
+                what,
+                format!("if memory is short, use fewer {jobs}"),
+            )));
         }
     }
 }

@@ -154,6 +154,7 @@ pub trait System: Sized {
 
 /// Why a process did not start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum NoStart {
     /// Its disk failed; it is started again after a while.
     DiskFailed,

@@ -57,6 +57,7 @@ const DETECTION_BYTES: u64 = 64 << 10;
 /// A format in which histories are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum FileFormat {
     /// Our own: a header, then JSON Lines.
     Quorate,

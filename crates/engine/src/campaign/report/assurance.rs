@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 /// The three things that a pass has to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Condition {
     /// The work happened: tests ran, requests succeeded, faults had an effect.
     Work,

@@ -119,6 +119,7 @@ pub struct Finding {
 
 /// Why a campaign without failures proves nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Shortcoming {
     /// The campaign ran nothing at all.
     NothingRun,

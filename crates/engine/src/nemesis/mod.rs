@@ -35,19 +35,20 @@
 mod correlated_faults;
 mod default_fault_mix;
 mod fault_generator;
-mod fault_settings;
+mod kinds;
 mod validate_settings;
 mod world_generator;
 mod world_settings;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::fault_settings::{
-    BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
-    FaultKind, FaultsSpec, InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec,
-    PartitionShape, PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
-};
-pub use self::validate_settings::MAX_DRIFT;
+pub use self::kinds::clocks::*;
+pub use self::kinds::disks::*;
+pub use self::kinds::limits::MAX_DRIFT;
+pub use self::kinds::mix::Extent;
+pub use self::kinds::network::*;
+pub use self::kinds::processes::*;
+pub use self::kinds::{FaultKind, FaultsSpec};
 pub use self::world_generator::SeededNemesis;
 pub use self::world_settings::{
     ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,

@@ -1,16 +1,9 @@
 //! Validates the nemesis's tables, so that every world drawn from them can be run.
 
 use super::Nemesis;
-use crate::Nanos;
+use super::kinds::limits::{MAX_CLOCK_OFFSET, MAX_DURATION, MAX_FAULTS, check_drift, check_time};
 use crate::document::{Misfit, misfit, remedy_for_unknown};
-use crate::quantity::{Choices, Ppm, Within};
-
-const MAX_FAULTS: u32 = 1_000;
-const MAX_DURATION: Nanos = Nanos::from_secs(3_600);
-/// No clock of the engine runs at less than half its speed.
-pub const MAX_DRIFT: Ppm = Ppm(500_000);
-/// The engine refuses larger offsets, whose unit is probably wrong.
-const MAX_CLOCK_OFFSET: Nanos = Nanos::from_secs(500);
+use crate::quantity::Choices;
 
 impl Nemesis {
     /// Checks the tables, for [`read_all`](crate::document::read_all). The caller checks
@@ -79,64 +72,16 @@ fn check_faults(nemesis: &Nemesis) -> Result<(), Misfit> {
         );
     }
     let faults = &nemesis.faults;
-    for (kind, count) in faults.clone().counts_mut() {
+    for (kind, count) in faults.counts() {
         if count.most > MAX_FAULTS {
             let path = format!("faults.{}.count", kind.name());
             return misfit(&path, "the number of faults is too large", "give at most 1000");
         }
     }
-    for (path, time, most) in fault_times(nemesis) {
-        if time.most > most {
-            return misfit(
-                path,
-                format!("{} is too long", time.most),
-                format!("give at most {}", most.to_string().replace(' ', "")),
-            );
-        }
+    check_time("clocks.offset", nemesis.clocks.offset, MAX_CLOCK_OFFSET)?;
+    for (kind, field, time) in faults.clone().durations_mut() {
+        check_time(&format!("faults.{}.{field}", kind.name()), *time, MAX_DURATION)?;
     }
-    let drifts = [
-        ("clocks.drift", Some(nemesis.clocks.drift)),
-        ("faults.clock_drift.drift", faults.clock_drift.as_ref().map(|kind| kind.drift)),
-    ];
-    for (path, drift) in drifts {
-        if drift.is_some_and(|drift| drift.most > MAX_DRIFT) {
-            return misfit(path, "no clock runs at less than half its speed", "give at most 50%");
-        }
-    }
-    for (path, times) in [
-        ("faults.crash.times", faults.crash.as_ref().map(|kind| kind.times)),
-        ("faults.power_loss.times", faults.power_loss.as_ref().map(|kind| kind.times)),
-    ] {
-        if times.is_some_and(|times| times.least == 0 || times.most > MAX_FAULTS) {
-            return misfit(path, "a fault happens at least once", "give 1 to 1000, or lower count");
-        }
-    }
-    if faults.bit_rot.as_ref().is_some_and(|kind| kind.bits.least == 0 || kind.bits.most > 64) {
-        return misfit("faults.bit_rot.bits", "rot flips a few bits", "give 1 to 64");
-    }
-    if faults.slow_disk.as_ref().is_some_and(|kind| kind.factor.least < 2) {
-        return misfit(
-            "faults.slow_disk.factor",
-            "a factor below 2 is not slow",
-            "give at least 2",
-        );
-    }
-    Ok(())
-}
-
-/// Each duration in the tables, with its path and its maximum.
-fn fault_times(nemesis: &Nemesis) -> Vec<(&'static str, Within<Nanos>, Nanos)> {
-    let mut faults = nemesis.faults.clone();
-    let mut times = vec![("clocks.offset", nemesis.clocks.offset, MAX_CLOCK_OFFSET)];
-    times.extend(faults.durations_mut().map(|(path, lasts)| (path, *lasts, MAX_DURATION)));
-    if let Some(kind) = &faults.slow_link {
-        times.push(("faults.slow_link.extra", kind.extra, MAX_DURATION));
-    }
-    if let Some(kind) = &faults.noise {
-        times.push(("faults.noise.delay", kind.delay, MAX_DURATION));
-    }
-    if let Some(kind) = &faults.clock_jump {
-        times.push(("faults.clock_jump.by", kind.by, MAX_CLOCK_OFFSET));
-    }
-    times
+    check_drift("clocks.drift", nemesis.clocks.drift)?;
+    faults.check_tables()
 }

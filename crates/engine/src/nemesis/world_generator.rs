@@ -7,12 +7,10 @@
 //! faults and for their duration.
 
 use super::correlated_faults::FaultPattern;
+use super::kinds::clocks::{drift, signed};
 use super::{FaultsSpec, Nemesis};
 use crate::quantity::{Ppm, Within};
-use crate::{
-    DiskConfig, DriftPpm, Nanos, NetworkConfig, NodeConfig, NodeId, NoiseSeed, Seed, SignedNanos,
-    Stream,
-};
+use crate::{DiskConfig, Nanos, NetworkConfig, NodeConfig, NodeId, NoiseSeed, Seed, Stream};
 
 /// No fault is made shorter than this.
 const MIN_FAULT_DURATION: Nanos = Nanos::from_millis(1);
@@ -155,22 +153,10 @@ fn thin_out(faults: &mut FaultsSpec, density: Ppm, lasting: Ppm) {
         let most = fewer(count.most).max(count.most.min(1));
         *count = Within::new(fewer(count.least).min(most), most);
     }
-    for (_, lasts) in faults.durations_mut() {
+    for (_, _, lasts) in faults.durations_mut() {
         let shorter = lasts.scaled(lasting);
         let at_least = |time: Nanos, before: Nanos| time.max(before.min(MIN_FAULT_DURATION));
         *lasts =
             Within::new(at_least(shorter.least, lasts.least), at_least(shorter.most, lasts.most));
     }
-}
-
-/// A time of either sign.
-pub(super) fn signed(magnitude: Nanos, stream: &mut Stream) -> SignedNanos {
-    let magnitude = i64::try_from(magnitude.as_nanos()).expect("the tables' times are hours long");
-    SignedNanos::from_nanos(if stream.chance(500_000) { -magnitude } else { magnitude })
-}
-
-/// A drift of either sign.
-pub(super) fn drift(magnitude: Ppm, stream: &mut Stream) -> DriftPpm {
-    let magnitude = i32::try_from(magnitude.0).expect("a share is at most a million");
-    DriftPpm(if stream.chance(500_000) { -magnitude } else { magnitude })
 }

@@ -5,7 +5,7 @@
 
 use serde::Deserialize;
 
-use super::fault_settings::often;
+use super::kinds::defaults::often;
 use crate::Nanos;
 use crate::quantity::{Choices, Ppm, Within, single};
 

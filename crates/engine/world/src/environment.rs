@@ -455,7 +455,7 @@ impl<M: Clone> WorldState<M> {
             let struck = has_struck(&entry.scheduled.fault);
             if struck {
                 entry.took_effect = true;
-                counters.one(count_of(&entry.scheduled.fault));
+                counters.one(entry.scheduled.fault.count());
             }
             !struck
         });
@@ -466,7 +466,7 @@ impl<M: Clone> WorldState<M> {
         let entry = &mut self.faults[index as usize];
         assert!(entry.active && !entry.took_effect, "a fault is counted once, while it is active");
         entry.took_effect = true;
-        self.counters.one(count_of(&entry.scheduled.fault));
+        self.counters.one(entry.scheduled.fault.count());
         self.without_effect.retain(|without_effect| *without_effect != index);
     }
 
@@ -577,28 +577,5 @@ impl<M: Clone> WorldState<M> {
                 });
             }
         }
-    }
-}
-
-/// The counter of a fault that took effect.
-fn count_of(fault: &Fault) -> Count {
-    match fault {
-        Fault::Crash { .. } => Count::Crash,
-        Fault::PowerLoss { .. } => Count::PowerLoss,
-        Fault::Pause { .. } => Count::Pause,
-        Fault::Partition { .. } => Count::Partition,
-        Fault::OneWay { .. } => Count::OneWay,
-        Fault::SlowLink { .. } => Count::SlowLink,
-        Fault::Noise { .. } => Count::Noise,
-        Fault::ClockJump { .. } => Count::ClockJump,
-        Fault::ClockDrift { .. } => Count::ClockDrift,
-        Fault::WriteError { .. } => Count::WriteError,
-        Fault::SyncError { .. } => Count::SyncError,
-        Fault::DiskFull { .. } => Count::DiskFull,
-        Fault::BitRot { .. } => Count::BitRot,
-        Fault::MisdirectedWrite { .. } => Count::MisdirectedWrite,
-        Fault::MisdirectedRead { .. } => Count::MisdirectedRead,
-        Fault::SlowDisk { .. } => Count::SlowDisk,
-        Fault::Intercept { .. } => Count::Intercept,
     }
 }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::clock::DriftPpm;
+use crate::fault_and_event_counters::Count;
 use crate::ids::NodeId;
 use crate::network::Noise;
 use crate::time::{Nanos, SignedNanos, WorldTime};
@@ -22,6 +23,7 @@ use crate::time::{Nanos, SignedNanos, WorldTime};
 /// fault blocks it, and delays, rates and drifts add up.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
 pub enum Fault {
     /// The process is killed and starts again later. What it wrote is in the operating system's
     /// cache and survives, synced or not.
@@ -315,24 +317,29 @@ impl Fault {
 
     /// The name of the fault's kind, as in schedule files.
     pub fn kind(&self) -> &'static str {
+        self.count().name()
+    }
+
+    /// What counts the fault once it has taken effect.
+    pub(crate) fn count(&self) -> Count {
         match self {
-            Fault::Crash { .. } => "crash",
-            Fault::PowerLoss { .. } => "power_loss",
-            Fault::Pause { .. } => "pause",
-            Fault::Partition { .. } => "partition",
-            Fault::OneWay { .. } => "one_way",
-            Fault::SlowLink { .. } => "slow_link",
-            Fault::Noise { .. } => "noise",
-            Fault::ClockJump { .. } => "clock_jump",
-            Fault::ClockDrift { .. } => "clock_drift",
-            Fault::WriteError { .. } => "write_error",
-            Fault::SyncError { .. } => "sync_error",
-            Fault::DiskFull { .. } => "disk_full",
-            Fault::BitRot { .. } => "bit_rot",
-            Fault::MisdirectedWrite { .. } => "misdirected_write",
-            Fault::MisdirectedRead { .. } => "misdirected_read",
-            Fault::SlowDisk { .. } => "slow_disk",
-            Fault::Intercept { .. } => "intercept",
+            Fault::Crash { .. } => Count::Crash,
+            Fault::PowerLoss { .. } => Count::PowerLoss,
+            Fault::Pause { .. } => Count::Pause,
+            Fault::Partition { .. } => Count::Partition,
+            Fault::OneWay { .. } => Count::OneWay,
+            Fault::SlowLink { .. } => Count::SlowLink,
+            Fault::Noise { .. } => Count::Noise,
+            Fault::ClockJump { .. } => Count::ClockJump,
+            Fault::ClockDrift { .. } => Count::ClockDrift,
+            Fault::WriteError { .. } => Count::WriteError,
+            Fault::SyncError { .. } => Count::SyncError,
+            Fault::DiskFull { .. } => Count::DiskFull,
+            Fault::BitRot { .. } => Count::BitRot,
+            Fault::MisdirectedWrite { .. } => Count::MisdirectedWrite,
+            Fault::MisdirectedRead { .. } => Count::MisdirectedRead,
+            Fault::SlowDisk { .. } => Count::SlowDisk,
+            Fault::Intercept { .. } => Count::Intercept,
         }
     }
 
@@ -446,6 +453,69 @@ impl Fault {
             Fault::SlowLink { from, to, .. } => vec![from, to],
             Fault::Intercept { to, .. } => to.iter_mut().collect(),
             Fault::Noise { .. } => Vec::new(),
+        }
+    }
+
+    /// The fault in words, with the nodes that `name` names.
+    #[doc(hidden)]
+    pub fn describe(&self, name: &dyn Fn(NodeId) -> String) -> String {
+        let list = |nodes: &[NodeId]| {
+            let names = Vec::from_iter(nodes.iter().copied().map(name));
+            names.join(if names.iter().any(|it| it.contains(' ')) { ", " } else { " " })
+        };
+        let action = match self {
+            Fault::Crash { node, .. } => format!("crash {node}", node = name(*node)),
+            Fault::PowerLoss { nodes, .. } => format!("cut the power of {}", list(nodes)),
+            Fault::Pause { node, .. } => format!("pause {node}", node = name(*node)),
+            Fault::Partition { groups, .. } => {
+                let groups: Vec<String> = groups.iter().map(|group| list(group)).collect();
+                format!("partition {}", groups.join(" | "))
+            }
+            Fault::OneWay { from, to, .. } => {
+                format!("block messages from {} to {}", list(from), list(to))
+            }
+            Fault::SlowLink { from, to, extra, .. } => {
+                format!(
+                    "slow the link {from} to {to} by {extra}",
+                    from = name(*from),
+                    to = name(*to)
+                )
+            }
+            Fault::Intercept { messages, to, holds, .. } => {
+                let verb = if *holds { "hold back" } else { "lose" };
+                format!("{verb} each {messages} to {}", list(to))
+            }
+            Fault::Noise { noise, .. } => format!("network noise ({noise})"),
+            Fault::ClockJump { node, by } => {
+                format!("set the clock of {node} by {by}", node = name(*node))
+            }
+            Fault::ClockDrift { node, ppm, .. } => {
+                format!("let the clock of {node} drift by {:+} ppm", ppm.0, node = name(*node))
+            }
+            Fault::WriteError { node } => {
+                format!("fail a write on the disk of {node}", node = name(*node))
+            }
+            Fault::SyncError { node } => {
+                format!("fail a sync of the disk of {node}", node = name(*node))
+            }
+            Fault::DiskFull { node, .. } => format!("fill the disk of {node}", node = name(*node)),
+            Fault::BitRot { node, files, bits } => {
+                format!("flip {bits} bits in the {files} of {node}", node = name(*node))
+            }
+            Fault::MisdirectedWrite { node, files, into } => {
+                let into = into.map(|into| format!(" into its {into}")).unwrap_or_default();
+                format!("misdirect a write to the {files} of {node}{into}", node = name(*node))
+            }
+            Fault::MisdirectedRead { node, files } => {
+                format!("misdirect a read of the {files} of {node}", node = name(*node))
+            }
+            Fault::SlowDisk { node, factor, .. } => {
+                format!("slow the disk of {node} {factor} times", node = name(*node))
+            }
+        };
+        match self.duration() {
+            Some(duration) => format!("{action} for {duration}"),
+            None => action,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Faults in words. The caller names the nodes, since some subjects have names of their own.
+//! Scheduled faults and their triggers in words. The caller names the nodes, since some subjects have names of their own.
 
 use std::fmt;
 
@@ -51,71 +51,6 @@ impl fmt::Display for Trigger {
 
 fn reaches(point: &str) -> String {
     format!("reaches {point}")
-}
-
-impl Fault {
-    /// The fault in words, with the nodes that `name` names.
-    #[doc(hidden)]
-    pub fn describe(&self, name: &dyn Fn(NodeId) -> String) -> String {
-        let list = |nodes: &[NodeId]| {
-            let names = Vec::from_iter(nodes.iter().copied().map(name));
-            names.join(if names.iter().any(|it| it.contains(' ')) { ", " } else { " " })
-        };
-        let action = match self {
-            Fault::Crash { node, .. } => format!("crash {node}", node = name(*node)),
-            Fault::PowerLoss { nodes, .. } => format!("cut the power of {}", list(nodes)),
-            Fault::Pause { node, .. } => format!("pause {node}", node = name(*node)),
-            Fault::Partition { groups, .. } => {
-                let groups: Vec<String> = groups.iter().map(|group| list(group)).collect();
-                format!("partition {}", groups.join(" | "))
-            }
-            Fault::OneWay { from, to, .. } => {
-                format!("block messages from {} to {}", list(from), list(to))
-            }
-            Fault::SlowLink { from, to, extra, .. } => {
-                format!(
-                    "slow the link {from} to {to} by {extra}",
-                    from = name(*from),
-                    to = name(*to)
-                )
-            }
-            Fault::Intercept { messages, to, holds, .. } => {
-                let verb = if *holds { "hold back" } else { "lose" };
-                format!("{verb} each {messages} to {}", list(to))
-            }
-            Fault::Noise { noise, .. } => format!("network noise ({noise})"),
-            Fault::ClockJump { node, by } => {
-                format!("set the clock of {node} by {by}", node = name(*node))
-            }
-            Fault::ClockDrift { node, ppm, .. } => {
-                format!("let the clock of {node} drift by {:+} ppm", ppm.0, node = name(*node))
-            }
-            Fault::WriteError { node } => {
-                format!("fail a write on the disk of {node}", node = name(*node))
-            }
-            Fault::SyncError { node } => {
-                format!("fail a sync of the disk of {node}", node = name(*node))
-            }
-            Fault::DiskFull { node, .. } => format!("fill the disk of {node}", node = name(*node)),
-            Fault::BitRot { node, files, bits } => {
-                format!("flip {bits} bits in the {files} of {node}", node = name(*node))
-            }
-            Fault::MisdirectedWrite { node, files, into } => {
-                let into = into.map(|into| format!(" into its {into}")).unwrap_or_default();
-                format!("misdirect a write to the {files} of {node}{into}", node = name(*node))
-            }
-            Fault::MisdirectedRead { node, files } => {
-                format!("misdirect a read of the {files} of {node}", node = name(*node))
-            }
-            Fault::SlowDisk { node, factor, .. } => {
-                format!("slow the disk of {node} {factor} times", node = name(*node))
-            }
-        };
-        match self.duration() {
-            Some(duration) => format!("{action} for {duration}"),
-            None => action,
-        }
-    }
 }
 
 impl fmt::Display for ScheduledFault {

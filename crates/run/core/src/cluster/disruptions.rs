@@ -4,12 +4,12 @@ use quorate_engine::Nanos;
 use quorate_engine::quantity::Within;
 use serde::Deserialize;
 
-use crate::plan::{ActionStep, KILL, Operation, RESET, RESTART, ScheduledAction, StepNodes};
+use crate::plan::{ACTION_FAULTS, ActionStep, Operation, ScheduledAction, StepNodes};
 
 impl ScheduledAction {
     /// Whether it carries out a fault. Its name then begins with the kind, as in `kill main in db`.
     pub(crate) fn is_fault(&self) -> bool {
-        matches!(self.name.split(' ').next(), Some(RESET | RESTART | KILL))
+        self.name.split(' ').next().is_some_and(|kind| ACTION_FAULTS.contains(&kind))
             && !self.is_procedure
             && self.steps.iter().all(|step| {
                 matches!(step, ActionStep::Operate(Operation { command: None, then: None, .. }))

@@ -12,67 +12,92 @@ use serde::Deserialize;
 
 use crate::plan::{KILL, RESET, RESTART};
 
-#[derive(Clone, Debug, Default, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct FaultTables {
+/// An entry has the name of a table and its type. An arrow leads to the engine's table, if the
+/// engine draws that kind.
+macro_rules! tables {
+    ($($(#[doc = $doc:literal])+ $field:ident: $table:ty $(=> $of_engine:ident)?;)+) => {
+        #[derive(Clone, Debug, Default, Deserialize)]
+        #[cfg_attr(test, derive(schemars::JsonSchema))]
+        #[serde(deny_unknown_fields)]
+        pub struct FaultTables {
+            $($(#[doc = $doc])+ $field: Option<$table>,)+
+        }
+
+        impl FaultTables {
+            pub(super) fn of_engine(&self) -> FaultsSpec {
+                let own = self.clone();
+                let mut faults = FaultsSpec::default();
+                $($(faults.$of_engine = own.$field;)?)+
+                faults
+            }
+
+            /// Without the tables that `count = 0` turns off.
+            pub(super) fn enabled(&self) -> FaultTables {
+                let own = self.clone();
+                FaultTables { $($field: own.$field.filter(|table| table.count.most > 0),)+ }
+            }
+        }
+    };
+}
+
+tables! {
     /// Kills a node's processes, and restarts them later. Unsynced writes survive, so this tests
     /// recovery from work that was interrupted.
-    crash: Option<DownSpec>,
+    crash: DownSpec => crash;
     /// Cuts a node's power. Unsynced data and file names survive or are lost at random, so this
     /// finds a missing `fsync`.
-    power_loss: Option<DownSpec>,
+    power_loss: DownSpec => power_loss;
     /// Freezes a node's processes while its clock keeps running, like a long garbage collection.
     /// This finds a node that acts on an expired lease or leadership.
-    pause: Option<PauseSpec>,
+    pause: PauseSpec => pause;
     /// Stops a node with SIGTERM, and restarts it later. This tests graceful shutdown.
-    restart: Option<StopSpec>,
+    restart: StopSpec;
     /// Kills one `program` of a node, while its other programs keep running. `count` applies to
     /// each program, and once more to its child processes where `kill_children` holds.
-    kill: Option<StopSpec>,
+    kill: StopSpec;
     /// Splits the nodes into sides that cannot reach each other. This finds split brains and stale
     /// reads. It needs two nodes, or one and a client.
-    partition: Option<PartitionSpec>,
+    partition: PartitionSpec => partition;
     /// Drops the packets in one direction only, so that nodes disagree about who is reachable. It
     /// needs two nodes, or one and a client.
-    one_way: Option<OneWaySpec>,
+    one_way: OneWaySpec => one_way;
     /// Slows down one direction of one link, so that messages arrive when they are out of date. It
     /// needs two nodes, or one and a client.
-    slow_link: Option<SlowLinkSpec>,
+    slow_link: SlowLinkSpec => slow_link;
     /// Degrades the whole network for a while. This tests timeouts and retries.
-    noise: Option<NoiseSpec>,
+    noise: NoiseSpec => noise;
     /// Resets all connections of a node. This tests reconnection, and retries of requests that may
     /// already have taken effect.
-    reset: Option<ResetSpec>,
+    reset: ResetSpec;
     /// Sets a node's clock forward or back. This finds code that orders events, or measures
     /// durations, by the wall clock.
-    clock_jump: Option<ClockJumpSpec>,
+    clock_jump: ClockJumpSpec => clock_jump;
     /// Makes a node's clock run faster or slower. This tests the safety margin of leases.
-    clock_drift: Option<ClockDriftSpec>,
+    clock_drift: ClockDriftSpec => clock_drift;
     /// Makes a node's disk several times slower, so that the node falls behind.
-    slow_disk: Option<SlowDiskSpec>,
+    slow_disk: SlowDiskSpec => slow_disk;
     /// Fails one of a disk's next writes. This finds errors that are ignored.
-    write_error: Option<DiskErrorSpec>,
+    write_error: DiskErrorSpec => write_error;
     /// Fails a disk's next sync, and loses part of the data that it should have made durable. This
     /// finds code that ignores or merely retries a failed `fsync`.
-    sync_error: Option<DiskErrorSpec>,
+    sync_error: DiskErrorSpec => sync_error;
     /// Fills a node's disk for a while. This tests how the node handles `ENOSPC`.
-    disk_full: Option<DiskFullSpec>,
+    disk_full: DiskFullSpec => disk_full;
     /// Resets a connection just before a [request](../guides/faults.md#make-requests-fail) arrives.
     /// This finds a caller that takes a failed request for done.
-    lost_request: Option<ResetSpec>,
+    lost_request: ResetSpec;
     /// Resets a connection just before an answer arrives. This finds a retry that does the work
     /// twice.
-    lost_answer: Option<ResetSpec>,
+    lost_answer: ResetSpec;
     /// Delays an answer. This finds a caller that mishandles its timeout, or takes the answer for
     /// that of its next request.
-    late_answer: Option<LastingRequestSpec>,
+    late_answer: LastingRequestSpec;
     /// Answers a request and its repeats with 503, or with `UNAVAILABLE` in gRPC. The server does not
     /// see them.
-    unavailable: Option<LastingRequestSpec>,
+    unavailable: LastingRequestSpec;
     /// Answers a request and its repeats with 429, or with `RESOURCE_EXHAUSTED` in gRPC. The server
     /// does not see them.
-    too_many_requests: Option<LastingRequestSpec>,
+    too_many_requests: LastingRequestSpec;
 }
 
 /// `[faults.restart]` and `[faults.kill]`
@@ -143,25 +168,6 @@ pub(super) struct RequestFaults {
 }
 
 impl FaultTables {
-    pub(super) fn of_engine(&self) -> FaultsSpec {
-        let own = self.clone();
-        let mut faults = FaultsSpec::default();
-        faults.crash = own.crash;
-        faults.power_loss = own.power_loss;
-        faults.pause = own.pause;
-        faults.partition = own.partition;
-        faults.one_way = own.one_way;
-        faults.slow_link = own.slow_link;
-        faults.noise = own.noise;
-        faults.clock_jump = own.clock_jump;
-        faults.clock_drift = own.clock_drift;
-        faults.slow_disk = own.slow_disk;
-        faults.write_error = own.write_error;
-        faults.sync_error = own.sync_error;
-        faults.disk_full = own.disk_full;
-        faults
-    }
-
     pub(super) fn of_actions(&self) -> Vec<ActionFaults> {
         let stop = |kind, spec: Option<StopSpec>| {
             spec.map(|StopSpec { count, down }| ActionFaults { kind, count, down })
@@ -184,34 +190,6 @@ impl FaultTables {
                 table.map(|(count, lasts)| RequestFaults { fault, count, lasts })
             })
             .collect()
-    }
-
-    /// Without the tables that `count = 0` turns off.
-    pub(super) fn enabled(&self) -> FaultTables {
-        let own = self.clone();
-        FaultTables {
-            crash: own.crash.filter(|it| it.count.most > 0),
-            power_loss: own.power_loss.filter(|it| it.count.most > 0),
-            pause: own.pause.filter(|it| it.count.most > 0),
-            partition: own.partition.filter(|it| it.count.most > 0),
-            one_way: own.one_way.filter(|it| it.count.most > 0),
-            slow_link: own.slow_link.filter(|it| it.count.most > 0),
-            noise: own.noise.filter(|it| it.count.most > 0),
-            clock_jump: own.clock_jump.filter(|it| it.count.most > 0),
-            clock_drift: own.clock_drift.filter(|it| it.count.most > 0),
-            slow_disk: own.slow_disk.filter(|it| it.count.most > 0),
-            write_error: own.write_error.filter(|it| it.count.most > 0),
-            sync_error: own.sync_error.filter(|it| it.count.most > 0),
-            disk_full: own.disk_full.filter(|it| it.count.most > 0),
-            restart: own.restart.filter(|it| it.count.most > 0),
-            kill: own.kill.filter(|it| it.count.most > 0),
-            reset: own.reset.filter(|it| it.count.most > 0),
-            lost_request: own.lost_request.filter(|it| it.count.most > 0),
-            lost_answer: own.lost_answer.filter(|it| it.count.most > 0),
-            late_answer: own.late_answer.filter(|it| it.count.most > 0),
-            unavailable: own.unavailable.filter(|it| it.count.most > 0),
-            too_many_requests: own.too_many_requests.filter(|it| it.count.most > 0),
-        }
     }
 
     /// The names of the kinds that have a table.

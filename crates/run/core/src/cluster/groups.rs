@@ -9,7 +9,7 @@ use super::fault_tables::FaultTables;
 use super::fault_targets::Targets;
 use super::node_specs::Group;
 use crate::plan::containers::ServicePlan;
-use crate::plan::{KILL, NodePlan, RESET, RESTART};
+use crate::plan::{ACTION_FAULTS, NodePlan};
 
 /// The faults that name the nodes whose links they strike.
 pub(crate) const LINK_FAULTS: [&str; 3] = ["partition", "one_way", "slow_link"];
@@ -23,7 +23,7 @@ impl Description {
     /// The names that `leave_out` may have.
     pub(super) fn fault_names(&self) -> Vec<&'static str> {
         let usual = Nemesis::swarm(self.time_unit, self.length).faults.kinds();
-        usual.into_iter().map(FaultKind::name).chain([RESET, RESTART, KILL, Stall::KIND]).collect()
+        usual.into_iter().map(FaultKind::name).chain(ACTION_FAULTS).chain([Stall::KIND]).collect()
     }
 
     /// Whether the cluster's own `leave_out` has this kind.

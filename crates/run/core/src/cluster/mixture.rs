@@ -11,7 +11,9 @@ use super::description::Description;
 use super::disruptions::ActionSpec;
 use super::fault_tables::{ActionFaults, FaultTables, few};
 use super::node_specs::Group;
-use crate::plan::{KILL, NodePlan, RESET, RESTART, name_in_group, name_of_child_kill};
+use crate::plan::{
+    ACTION_FAULTS, KILL, NodePlan, RESET, RESTART, name_in_group, name_of_child_kill,
+};
 use crate::plan::{OUTPUT, output_pattern};
 
 impl Description {
@@ -59,7 +61,7 @@ impl Description {
         let nodes = self.node_plans();
         let usual = |kind| ActionFaults { kind, count: Within::new(0, 3), down: None };
         let of_cluster = match self.has_default_faults() {
-            true => Vec::from([RESET, RESTART, KILL].map(usual)),
+            true => Vec::from(ACTION_FAULTS.map(usual)),
             false => self.faults.iter().flat_map(FaultTables::of_actions).collect(),
         };
         let mut all = BTreeMap::new();

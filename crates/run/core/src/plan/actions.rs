@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{MAIN_PROGRAM, Replacement, Strategy};
 
 /// The kinds of faults that are carried out as actions.
+pub(crate) const ACTION_FAULTS: [&str; 3] = [RESET, RESTART, KILL];
 pub(crate) const RESET: &str = "reset";
 pub(crate) const RESTART: &str = "restart";
 pub(crate) const KILL: &str = "kill";
@@ -45,7 +46,7 @@ pub(crate) enum ActionStep {
     Replace(Replacement),
 }
 
-/// The released form has one table for both kinds. `flatten` would lose the lines of mistakes.
+/// The stored form has one table for both kinds. `flatten` would lose the lines of mistakes.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct StoredStep {

@@ -39,8 +39,8 @@ use serde::{Deserialize, Serialize};
 use time::UtcDateTime;
 
 pub(crate) use self::actions::{
-    ActionStep, KILL, Kill, Operation, RESET, RESTART, ScheduledAction, StepNodes, name_in_group,
-    name_of_child_kill,
+    ACTION_FAULTS, ActionStep, KILL, Kill, Operation, RESET, RESTART, ScheduledAction, StepNodes,
+    name_in_group, name_of_child_kill,
 };
 pub use self::choice::Choice;
 pub(crate) use self::choice::read_names;

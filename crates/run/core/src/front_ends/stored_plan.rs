@@ -1,6 +1,6 @@
 //! A plan as a repro file has it, with the table by which it names its front end.
 //!
-//! The released form is flat. Serde's `flatten` would give it another order, accept unknown fields,
+//! The stored form is flat. Serde's `flatten` would give it another order, accept unknown fields,
 //! and lose the lines of mistakes. So it is a struct of its own.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -135,7 +135,7 @@ impl Faults {
         cx.count_trigger(trigger.name());
         cx.kernel.world.features.struck_points.push((operation.point(), trigger.fault));
         let Some(fault) = trigger.world_fault(node, Some(operation.kind)) else {
-            // Traces were released with this word for Ctrl-C.
+            // Stored traces have this word for Ctrl-C.
             let kind = "interrupt";
             cx.record_fault(json!({ "at_ns": cx.now(), "kind": kind, "node": node }), text, true);
             cx.kernel.interrupt_job_of(operation.process);

@@ -59,7 +59,7 @@ impl Workload {
         let kind = serde_json::from_value(json!(kind)).unwrap_or(OperationKind::Write);
         let key = chance.below(self.keys.into()) as u32;
         self.drawn += 1;
-        // A repro file holds only the seed of its operations, and released ones rely on these draws.
+        // A repro file holds only the seed of its operations, and stored ones rely on these draws.
         if kind == OperationKind::Txn {
             self.single.draw_on(OperationKind::Get, key, chance);
             let count = 1 + self.drawn % MAX_TRANSACTION;

@@ -14,7 +14,7 @@ use quorate_engine::campaign::repro;
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run_core::Plan;
-use quorate_run_core::archive::{Allowed, Packed, try_pack};
+use quorate_run_core::archive::{Allowed, Packed, pack};
 use serde_json::json;
 
 use super::doctor::warn_of_host;
@@ -82,7 +82,7 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
     let files = args.include.iter().flat_map(|it| [Some(it.clone()), it.canonicalize().ok()]);
     let allowed = Allowed { files: files.flatten().collect(), variables: args.env.clone() };
     let violation = expected.violation.as_deref();
-    let work = || try_pack(&plan, violation, &build_info::current(), &allowed, &archive);
+    let work = || pack(&plan, violation, &build_info::current(), &allowed, &archive);
     let packed = Interrupt::listen()?.cancelling(work)?;
     let bytes = archive.metadata().map_err(|error| Error::unreadable(&archive, &error))?.len();
     if packed.outcome.trace_hash.to_string() != expected.trace_hash {

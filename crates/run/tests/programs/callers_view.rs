@@ -10,7 +10,7 @@ use quorate_engine::campaign::Program;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::{Nanos, Seed};
 use quorate_run_core::Cluster;
-use quorate_run_core::archive::{Allowed, try_pack, try_unpack};
+use quorate_run_core::archive::{Allowed, pack, unpack};
 use quorate_run_test::{Settings, prepare};
 
 use crate::writable_layer::folder_made_by;
@@ -72,7 +72,7 @@ fn an_archive_has_only_those_of_the_callers_values_that_were_asked_for() {
         let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let archive = folder.path().join("test.tar.gz");
         let packed =
-            try_pack(&plan, None, &Program::default(), &Allowed::default(), &archive).unwrap();
+            pack(&plan, None, &Program::default(), &Allowed::default(), &archive).unwrap();
         assert_eq!(packed.needed_variables.iter().any(|it| it == names[0]), !is_asked_for);
         let mut bytes = Vec::new();
         flate2::read::GzDecoder::new(File::open(&archive).unwrap())
@@ -82,7 +82,7 @@ fn an_archive_has_only_those_of_the_callers_values_that_were_asked_for() {
         assert_eq!(values.each_ref().map(|value| text.contains(value)), [is_asked_for, false]);
 
         drop(home);
-        let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
+        let plan = Arc::new(unpack(&archive, elsewhere.path()).unwrap().plan);
         let replayed = plan.run(RunFor::Trace).unwrap();
         assert_eq!(output(&replayed), ["old"]);
         assert_eq!(replayed.trace_hash, packed.outcome.trace_hash);

@@ -9,7 +9,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::shrink_schedule;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_run_core::Cluster;
-use quorate_run_core::archive::{Allowed, try_pack, try_unpack};
+use quorate_run_core::archive::{Allowed, pack, unpack};
 use quorate_testing::{need, require};
 
 use crate::processes_and_processor::compile;
@@ -74,7 +74,7 @@ fn an_archive_replays_with_the_libraries_that_it_brings() {
     let command = "sh -c \"grep -ao fuzz_coin_.... /usr/lib/libvoidstar.so; echo up; sleep 9\"";
     let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let archive = folder.path().join("run.tar");
-    try_pack(
+    pack(
         &node(command).schedule(Seed(1)),
         None,
         &Default::default(),
@@ -92,7 +92,7 @@ fn an_archive_replays_with_the_libraries_that_it_brings() {
     bytes[at..][..name.len()].copy_from_slice(b"fuzz_coin_toss");
     std::fs::write(&archive, bytes).unwrap();
 
-    let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
+    let plan = Arc::new(unpack(&archive, elsewhere.path()).unwrap().plan);
     assert_eq!(output(&plan.run(RunFor::Trace).unwrap()), ["fuzz_coin_toss", "up"]);
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
-use quorate_run_core::archive::{Unpacked, is_archive, try_unpack};
+use quorate_run_core::archive::{Unpacked, is_archive, unpack};
 use quorate_run_core::host_check::require_executable_folder;
 use tempfile::TempDir;
 
@@ -33,7 +33,7 @@ pub(super) fn open(
             if kept_in.is_some() { "name another --out" } else { "set TMPDIR" },
         )
     })?;
-    let unpacked = try_unpack(&args.run.what, folder.path())?;
+    let unpacked = unpack(&args.run.what, folder.path())?;
     folder.disable_cleanup(kept_in.is_some());
     output.warning(format_args!(
         "{name} holds programs, which run now with your rights; trust it as you would its sender"

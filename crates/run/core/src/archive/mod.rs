@@ -19,8 +19,8 @@ use std::path::Path;
 use quorate_linux::host_files::head_of;
 
 pub use self::machine::Difference;
-pub use self::pack::{Allowed, Packed, try_pack};
-pub use self::unpack::{Unpacked, try_unpack};
+pub use self::pack::{Allowed, Packed, pack};
+pub use self::unpack::{Unpacked, unpack};
 
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 const MANIFEST: &str = "manifest.json";

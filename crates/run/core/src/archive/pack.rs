@@ -23,7 +23,7 @@ use super::manifest::{Entry, FORMAT, FORMAT_WITH_IMAGES, Manifest};
 use super::masked_files::{Candidates, Mask, Masking};
 use super::masked_variables::with_masks;
 use super::packed_image::{Member, PackedImage};
-use super::{CONTENTS, LIBRARIES, MANIFEST, REPRO, try_unpack};
+use super::{CONTENTS, LIBRARIES, MANIFEST, REPRO, unpack};
 use crate::Plan;
 use crate::plan::images::split_uses;
 
@@ -63,7 +63,7 @@ pub struct Allowed {
 ///
 /// # Errors
 /// Why the plan cannot be run or packed, and what to do.
-pub fn try_pack(
+pub fn pack(
     plan: &Plan,
     violation: Option<&str>,
     program: &Program,
@@ -161,7 +161,7 @@ fn require_trace(archive: &Path, outcome: &Outcome) -> Result<(), Error> {
     let trial = tempfile::tempdir().map_err(|it| {
         Error::with_remedy(format!("cannot try the archive: {it}"), "check TMPDIR")
     })?;
-    let again = Arc::new(try_unpack(archive, trial.path())?.plan).run(RunFor::Verdict)?;
+    let again = Arc::new(unpack(archive, trial.path())?.plan).run(RunFor::Verdict)?;
     if again.trace_hash == outcome.trace_hash {
         return Ok(());
     }

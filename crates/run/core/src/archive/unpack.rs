@@ -47,7 +47,7 @@ pub struct Unpacked {
 ///
 /// # Errors
 /// Why the archive cannot be unpacked, and what to do.
-pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
+pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
     require_executable_folder(folder, "TMPDIR")?;
     let name = archive.display();
     let failed = |error: io::Error| {

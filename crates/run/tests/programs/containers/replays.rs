@@ -12,7 +12,7 @@ use quorate_engine::campaign::{Expected, Program, repro};
 use quorate_engine::{Seed, WorldTime};
 use quorate_image::testing::TestImage;
 use quorate_run_core::Plan;
-use quorate_run_core::archive::{Allowed, try_pack, try_unpack};
+use quorate_run_core::archive::{Allowed, pack, unpack};
 
 use super::{compose_in, output_in};
 use crate::output;
@@ -58,7 +58,7 @@ fn plan_in(project: &Path) -> Plan {
 fn an_archive_has_what_was_read_of_images_and_bound_folders() {
     let [project, out, elsewhere] = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let archive = out.path().join("run.tar.gz");
-    let packed = try_pack(
+    let packed = pack(
         &plan_in(project.path()),
         None,
         &Program::default(),
@@ -71,7 +71,7 @@ fn an_archive_has_what_was_read_of_images_and_bound_folders() {
     assert!(!has("/hard") && !has("/unread"), "{:?}", packed.files);
 
     drop(project);
-    let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
+    let plan = Arc::new(unpack(&archive, elsewhere.path()).unwrap().plan);
     let replayed = plan.run(RunFor::Trace).unwrap();
     let names = "/state/deep /state/seed /bound/read /bound/unread";
     assert_eq!(output(&replayed), ["image", "image", "volume", "bound", names]);

@@ -8,7 +8,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Program;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
-use quorate_run_core::archive::{Allowed, try_pack, try_unpack};
+use quorate_run_core::archive::{Allowed, pack, unpack};
 use quorate_run_core::{Cluster, ComposeFiles, ImageSources};
 use quorate_testing::{need_programs, require};
 use tempfile::TempDir;
@@ -109,7 +109,7 @@ fn an_upgrade_keeps_only_the_volumes_and_goes_into_an_archive() {
     assert!(output.ends_with(&format!("up, {kept}")), "{output}");
 
     let archive = out.path().join("run.tar.gz");
-    let packed = try_pack(
+    let packed = pack(
         &cluster.schedule(Seed(1)),
         None,
         &Program::default(),
@@ -119,7 +119,7 @@ fn an_upgrade_keeps_only_the_volumes_and_goes_into_an_archive() {
     .unwrap();
     assert!(packed.files.iter().any(|(path, _)| path == Path::new("./v2:/script")));
     drop(project);
-    let plan = Arc::new(try_unpack(&archive, elsewhere.path()).unwrap().plan);
+    let plan = Arc::new(unpack(&archive, elsewhere.path()).unwrap().plan);
     assert_eq!(plan.run(RunFor::Verdict).unwrap().trace_hash, packed.outcome.trace_hash);
 }
 

@@ -9,7 +9,7 @@ use super::recognition;
 const OF_PROGRAMS: &str = "json ascii python shell url path component form base64 base64-0 \
     base64-1 base64-2 base64url hex";
 /// What a message or a file makes of that. A string of TOML is escaped like one of JSON.
-const OF_FILES: &str = "json xml html";
+const OF_FILES: &str = "json xml html attribute";
 const BASE64: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /// The different spellings of a value, each after its steps as in `:url:xml`. The plainest come first.
@@ -41,6 +41,7 @@ pub(super) fn apply(step: &str, text: &str) -> Option<String> {
         "form" => percent_encoded(text, " ").replace(' ', "+"),
         "xml" => markup().replace('>', "&gt;").replace('"', "&quot;").replace('\'', "&apos;"),
         "html" => markup(),
+        "attribute" => markup().replace('"', "&quot;"),
         "base64" => base64(text.as_bytes()),
         "base64url" => base64(text.as_bytes()).replace('+', "-").replace('/', "_").replace('=', ""),
         "base64-0" => within_base64(text, 0)?,

@@ -71,8 +71,7 @@ fn an_archive_has_only_those_of_the_callers_values_that_were_asked_for() {
         }
         let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let archive = folder.path().join("test.tar.gz");
-        let packed =
-            pack(&plan, None, &Program::default(), &Allowed::default(), &archive).unwrap();
+        let packed = pack(&plan, None, &Program::default(), &Allowed::default(), &archive).unwrap();
         assert_eq!(packed.needed_variables.iter().any(|it| it == names[0]), !is_asked_for);
         let mut bytes = Vec::new();
         flate2::read::GzDecoder::new(File::open(&archive).unwrap())

@@ -58,14 +58,9 @@ fn plan_in(project: &Path) -> Plan {
 fn an_archive_has_what_was_read_of_images_and_bound_folders() {
     let [project, out, elsewhere] = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let archive = out.path().join("run.tar.gz");
-    let packed = pack(
-        &plan_in(project.path()),
-        None,
-        &Program::default(),
-        &Allowed::default(),
-        &archive,
-    )
-    .unwrap();
+    let packed =
+        pack(&plan_in(project.path()), None, &Program::default(), &Allowed::default(), &archive)
+            .unwrap();
     let has = |end: &str| packed.files.iter().any(|(it, _)| it.to_string_lossy().ends_with(end));
     assert!(has("./image:/file") && has("/bound/read"), "{:?}", packed.files);
     assert!(!has("/hard") && !has("/unread"), "{:?}", packed.files);

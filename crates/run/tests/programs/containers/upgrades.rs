@@ -109,14 +109,9 @@ fn an_upgrade_keeps_only_the_volumes_and_goes_into_an_archive() {
     assert!(output.ends_with(&format!("up, {kept}")), "{output}");
 
     let archive = out.path().join("run.tar.gz");
-    let packed = pack(
-        &cluster.schedule(Seed(1)),
-        None,
-        &Program::default(),
-        &Allowed::default(),
-        &archive,
-    )
-    .unwrap();
+    let packed =
+        pack(&cluster.schedule(Seed(1)), None, &Program::default(), &Allowed::default(), &archive)
+            .unwrap();
     assert!(packed.files.iter().any(|(path, _)| path == Path::new("./v2:/script")));
     drop(project);
     let plan = Arc::new(unpack(&archive, elsewhere.path()).unwrap().plan);

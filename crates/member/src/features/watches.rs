@@ -38,6 +38,8 @@ pub(crate) struct WatchStreams {
     /// The streams that an error has ended, until the driver closes them. Requests that were
     /// already on their way must not open them again.
     ended: BTreeSet<StreamId>,
+    /// A read that an earlier part of the present long write has lacked.
+    lacked_by_part: Option<Damage>,
     /// Whether [`Timer::Watches`] is set.
     timer_runs: bool,
     /// When idle watches last got a progress notification.
@@ -70,6 +72,7 @@ impl WatchStreams {
             ready_at: LogIndex::ZERO,
             users: BTreeMap::new(),
             ended: BTreeSet::new(),
+            lacked_by_part: None,
             timer_runs: false,
             progress_sent_at: Time(0),
         }
@@ -270,7 +273,15 @@ impl WatchStreams {
     pub(crate) fn follow_store(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
         // A watch whose previous value is not cached falls behind, and reads it in its own turn.
         let cached = core.disk_reads.cached(disk);
-        let follow = |watches: &mut Watches| watches.follow(&core.state.store, &cached);
+        let follow = |watches: &mut Watches| {
+            let mut damage = watches.follow(&core.state.store, &cached);
+            // During a long write, it falls behind only with the last part.
+            damage.extend(self.lacked_by_part.take());
+            if core.state.store.is_in_long_write() {
+                self.lacked_by_part = damage.iter().find(|it| it.is_not_ready()).cloned();
+            }
+            damage
+        };
         for damage in self.watches.retrying_unless_at(None, follow) {
             actions.report_damage(damage);
         }

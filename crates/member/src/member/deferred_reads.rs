@@ -75,7 +75,7 @@ impl Member {
             Reader::Repair => maintenance.repair_damage(core, snapshots, actions, disk),
             Reader::Transfer => snapshots.resume_fetching(core, actions, disk),
             Reader::Leftovers => snapshots.remove_unfinished(core, disk),
-            Reader::StoreScrubber => maintenance.scrub_store(core, disk),
+            Reader::StoreScrubber => maintenance.resume_scrubbing(core, snapshots, actions, disk),
             Reader::SegmentScrubber => maintenance.scrub_segments(core, snapshots, actions, disk),
             Reader::LogScrubber => self.log_repair.scrub_log(core, snapshots, disk),
             Reader::SnapshotScrubber => self.log_repair.scrub_snapshots(core, snapshots, disk),

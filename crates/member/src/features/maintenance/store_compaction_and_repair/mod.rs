@@ -41,6 +41,9 @@ use crate::time::Time;
 pub(crate) struct StoreMaintenance {
     scrubber: Scrubber,
     pace: ScrubPace,
+    /// The segments whose keys files were rebuilt while the scrubber waited for a read. What it gets
+    /// may be of the old file.
+    rebuilt_meanwhile: BTreeSet<SegmentId>,
     /// Scrubs the segments that only snapshots name.
     snapshot_scrubber: SnapshotScrubber,
     snapshot_pace: ScrubPace,
@@ -160,8 +163,24 @@ impl StoreMaintenance {
         self.repair_damage(core, snapshots, actions, disk);
     }
 
-    /// Takes a step of the store's scrubber, or goes on with one that has lacked a read.
-    pub(crate) fn scrub_store(&mut self, core: &Core, disk: &dyn Disk) {
+    /// Goes on with a step of the store's scrubber that has lacked a read, and begins to repair what
+    /// it finds. A member without peers must take no write between the finding and its verdict.
+    pub(crate) fn resume_scrubbing(
+        &mut self,
+        core: &mut Core,
+        snapshots: &Snapshots,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let found = self.health.found;
+        self.scrub_store(core, disk);
+        if self.health.found > found {
+            self.repair_damage(core, snapshots, actions, disk);
+        }
+    }
+
+    /// Takes a step of the store's scrubber.
+    fn scrub_store(&mut self, core: &Core, disk: &dyn Disk) {
         let (store, budget) = (&core.state.store, core.config.scrub_bytes);
         let attempt = core.disk_reads.attempt(Reader::StoreScrubber, disk);
         let medium = &Uncached(&attempt);
@@ -169,12 +188,19 @@ impl StoreMaintenance {
         if is_due && self.damaged.len() < MAX_PENDING_REPAIRS {
             for damage in self.scrubber.step(store, medium, budget) {
                 self.pace.repeat_round();
+                if damage.part == DamagedPart::Keys
+                    && self.rebuilt_meanwhile.contains(&damage.segment)
+                {
+                    continue;
+                }
                 let before = self.health.found;
                 self.note_damage(damage);
                 self.health.found_by_scrubbing += self.health.found - before;
             }
         }
-        core.disk_reads.finish(attempt);
+        if !core.disk_reads.finish(attempt) {
+            self.rebuilt_meanwhile.clear();
+        }
     }
 
     /// The same for the segments that only snapshots name.
@@ -224,8 +250,14 @@ impl StoreMaintenance {
     /// Rebuilds damaged keys files, which are needed to identify the change in a damaged record.
     fn rewrite_keys(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
         let (store, before) = (&mut core.state.store, self.damaged.len());
-        self.damaged
-            .retain_mut(|known| known.change().is_some() || !known.rewrite_keys(store, disk));
+        let is_scrubbing = core.disk_reads.is_waiting(Reader::StoreScrubber);
+        self.damaged.retain_mut(|known| {
+            let is_rebuilt = known.change().is_none() && known.rewrite_keys(store, disk);
+            if is_rebuilt && is_scrubbing {
+                self.rebuilt_meanwhile.insert(known.damage.segment);
+            }
+            !is_rebuilt
+        });
         let rewritten = before - self.damaged.len();
         if rewritten > 0 {
             self.health.repaired += rewritten as u64;

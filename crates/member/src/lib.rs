@@ -35,7 +35,6 @@ mod codec;
 mod config;
 mod consensus;
 mod core;
-mod deprecated;
 mod disk_reads;
 mod features;
 pub mod layout;
@@ -52,13 +51,6 @@ pub mod alarms {
     pub use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
     pub use crate::codec::alarms::{from_request, to_member, to_request};
     pub use crate::state::alarms::Alarms;
-}
-
-/// The old name of [`leader_request_codec`].
-#[doc(hidden)]
-#[deprecated(note = "it is called `leader_request_codec`")]
-pub mod for_leader {
-    pub use crate::codec::leader_requests::{from_refusal, to_refusal};
 }
 
 pub use api::alarms::{Alarm, AlarmKind, AlarmRequest};

@@ -36,18 +36,6 @@ impl Faults {
         self.0.is_disk_hung.send_replace(is_on);
     }
 
-    /// The old name of [`Faults::set_paused`].
-    #[deprecated(note = "it is called `set_paused`")]
-    pub fn stand_still(&self, is_on: bool) {
-        self.set_paused(is_on);
-    }
-
-    /// The old name of [`Faults::set_partitioned`].
-    #[deprecated(note = "it is called `set_partitioned`")]
-    pub fn cut_off(&self, is_on: bool) {
-        self.set_partitioned(is_on);
-    }
-
     pub(crate) fn is_partitioned(&self) -> bool {
         *self.0.is_partitioned.borrow()
     }

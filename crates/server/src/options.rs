@@ -378,14 +378,6 @@ impl Options {
         })
     }
 
-    /// The peer URLs of this member in `initial_cluster` at which it does not listen itself.
-    #[deprecated(note = "a running server's `about` has the URLs that the cluster knows")]
-    #[must_use]
-    pub fn unheard_peer_urls(&self) -> Vec<&Url> {
-        let own = self.initial_cluster.0.get(&self.name);
-        own.into_iter().flatten().filter(|url| !self.listens_for_peers_at(url)).collect()
-    }
-
     /// This member's URLs in `initial_cluster` at which it listens, and which a peer can dial.
     pub(crate) fn heard_peer_urls(&self) -> Vec<Url> {
         let own = self.initial_cluster.0.get(&self.name).into_iter().flatten();

@@ -156,13 +156,6 @@ impl Member {
         let _ = self.propose_or_forward(id, payload);
     }
 
-    /// The old name of [`Member::propose_own`].
-    #[doc(hidden)]
-    #[deprecated(note = "it is called `propose_own`")]
-    pub fn say(&mut self, request: &Request) {
-        self.propose_own(request);
-    }
-
     /// Encodes a request of the member itself, under a new id.
     pub(super) fn encode_own(&mut self, request: &Request) -> (RequestId, Bytes) {
         let id = self.requests.proposals.next_id();

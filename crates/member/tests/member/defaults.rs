@@ -22,11 +22,10 @@ fn the_default_sizes_are_etcds_or_have_space_for_its_largest_request() {
 }
 
 #[test]
-#[expect(deprecated, reason = "the old name has to keep working")]
-fn the_shortest_lease_is_one_and_a_half_election_timeouts_under_both_names() {
+fn the_shortest_lease_is_one_and_a_half_election_timeouts() {
     for (election_timeout_ns, seconds) in [(SECOND / 10, 1), (SECOND, 2), (4 * SECOND, 6)] {
         let config = Config { election_timeout_ns, ..config(0, 1, 1) };
-        assert_eq!([config.min_lease_ttl(), config.least_lease_ttl()], [Ttl(seconds); 2]);
+        assert_eq!(config.min_lease_ttl(), Ttl(seconds));
     }
 }
 

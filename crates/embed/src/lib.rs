@@ -175,7 +175,7 @@ impl Member {
 
     /// Starts the member. The returned future ends once it serves clients.
     async fn start(&mut self) -> Result<impl Future<Output = ()> + use<>, Error> {
-        let server = Server::start_on(&self.options, self.disk.clone(), self.disk.clone()).await?;
+        let server = Server::start_on(&self.options, self.disk.clone()).await?;
         // The member keeps its port.
         self.options.listen_client_urls = server.about().client_urls.clone();
         let (faults, ready) = (server.faults().clone(), server.ready());

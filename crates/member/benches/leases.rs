@@ -48,16 +48,17 @@ impl Machine {
     fn carry_out(&mut self) {
         while let Some(output) = self.member.poll() {
             match output {
-                Output::Disk { batch, operations } => {
+                Output::Disk { batch, operations, .. } => {
                     DiskOp::execute_all(&operations, &mut self.disk).expect("memory works");
                     self.input(Input::Disk { batch, result: Ok(()) });
                 }
+                Output::Reads(batch) => self.input(Input::Reads(batch.execute(&self.disk))),
                 Output::Reply { result, .. } => {
                     result.expect("every request succeeds");
                     self.answers += 1;
                 }
                 Output::Send(_) | Output::SetTimer(_) => {}
-                Output::Watch { .. } => unreachable!("nobody watches"),
+                Output::Watch { .. } | Output::Renewal { .. } => unreachable!("no stream is open"),
                 Output::Halt(reason) => panic!("{reason}"),
             }
         }

@@ -97,7 +97,7 @@ impl Member {
         let (mut member, _) = Member::start(config, disk, Time(0))?;
         // The writes that `start` has queued go first.
         for output in std::mem::take(&mut member.outputs) {
-            if let Output::Disk { batch, operations } = output {
+            if let Output::Disk { batch, operations, .. } = output {
                 DiskOp::execute_all(&operations, disk).map_err(RecoveryError::from)?;
                 let Core { consensus, state, .. } = &mut member.core;
                 consensus.journal.completed(batch, &mut state.store);

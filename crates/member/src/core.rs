@@ -61,19 +61,17 @@ impl Core {
         self.config.quota_bytes.is_some_and(|quota| self.state.taken_bytes() > quota)
     }
 
-    /// Whether a long write has to wait for the store's queue. With a queue of its own that may be
-    /// busy removing files, which the puts behind the long write should not have to wait for.
+    /// Whether a long write has to wait for the store's queue. That may be busy removing files,
+    /// which the puts behind the long write should not have to wait for.
     pub(crate) fn is_ahead_of_disk(&self) -> bool {
-        let has_room = self.consensus.journal.has_separate_queues()
-            && self.unwritten_bytes() < self.config.max_unwritten_bytes / LONG_WRITE_DIVISOR;
+        let has_room =
+            self.unwritten_bytes() < self.config.max_unwritten_bytes / LONG_WRITE_DIVISOR;
         self.state.store.is_ahead_of_disk() && !has_room
     }
 
     /// Whether the member refuses writes until the store's queue has done something.
     pub(crate) fn is_store_backlogged(&self) -> bool {
-        let journal = &self.consensus.journal;
-        journal.has_separate_queues()
-            && journal.is_writing_store()
+        self.consensus.journal.is_writing_store()
             && self.unwritten_bytes() >= self.config.max_unwritten_bytes
     }
 

@@ -55,13 +55,11 @@ pub mod alarms {
 
 pub use api::alarms::{Alarm, AlarmKind, AlarmRequest};
 pub use api::damage_counters::Health;
-#[doc(hidden)]
 pub use api::disk_reads::{ReadBatch, ReadResults, Reader};
 pub use api::error::Error;
-#[doc(hidden)]
-pub use api::inputs_and_outputs::DiskQueue;
 pub use api::inputs_and_outputs::{
-    BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Ticket, Timer,
+    BatchId, DiskQueue, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse,
+    Ticket, Timer,
 };
 pub use api::leases::{
     LeaseMessage, LeaseRequest, LeaseResponse, LeaseState, RenewalVerdict, Renewer,
@@ -69,7 +67,6 @@ pub use api::leases::{
 pub use api::log_comparison::{LogAnswer, LogMessage, LogQuestion};
 pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
 pub use api::peer_store_messages::StoreMessage;
-#[doc(hidden)]
 pub use api::renewals::{RenewalRequest, RenewalResponse};
 pub use api::request::{Privilege, Request, RequestToken, Response, ResponseBody};
 pub use api::work_counters::Activity;

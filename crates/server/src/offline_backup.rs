@@ -58,7 +58,7 @@ pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
     if member.view().abstains && member.view().log.last_index() == LogIndex::ZERO {
         return Err(OfflineError::LogLost);
     }
-    complete_disk_writes(&mut member, &mut disk);
+    serve_disk(&mut member, &mut disk);
     commit_everything(&mut member, &mut disk);
     let BackupStart { mut history, leases, auth, applied, voters } = member.backup();
     let beside = Metadata { compacted: history.compacted(), leases, auth, applied, voters };
@@ -97,15 +97,19 @@ fn commit_everything(member: &mut Member, disk: &mut dyn Disk) {
     };
     let message = Message { from, to: view.id, term: Term(view.term.0 + 1), body };
     member.handle(Time(0), Input::Peer(PeerMessage::Raft { message, payloads: Vec::new() }), disk);
-    complete_disk_writes(member, disk);
+    serve_disk(member, disk);
 }
 
-/// Carries out the member's disk operations until it has no more of them.
-fn complete_disk_writes(member: &mut Member, disk: &mut dyn Disk) {
+/// Carries out the member's reads and writes until it has no more of them.
+fn serve_disk(member: &mut Member, disk: &mut dyn Disk) {
     while let Some(output) = member.poll() {
-        if let Output::Disk { batch, operations } = output {
-            let result = DiskOp::execute_all(&operations, disk);
-            member.handle(Time(0), Input::Disk { batch, result }, disk);
-        }
+        let input = match output {
+            Output::Disk { batch, operations, .. } => {
+                Input::Disk { batch, result: DiskOp::execute_all(&operations, disk) }
+            }
+            Output::Reads(batch) => Input::Reads(batch.execute(disk)),
+            _ => continue,
+        };
+        member.handle(Time(0), input, disk);
     }
 }

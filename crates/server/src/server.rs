@@ -11,8 +11,9 @@ pub(crate) mod watchdog;
 use std::future::Future;
 use std::time::Duration;
 
+use quorate_disk::SharedDisk;
 use quorate_member::{HaltReason, Recovery};
-use quorate_vfs::{Disk, DiskError};
+use quorate_vfs::DiskError;
 use tokio::sync::{mpsc, watch};
 
 use self::member_identity::identify;
@@ -45,7 +46,7 @@ pub struct Server {
     driver: JoinHandle<DriverExit>,
     disk: JoinHandle<Option<DiskError>>,
     /// Closed once no thread reads the disk any more.
-    reads: Option<mpsc::Receiver<()>>,
+    reads: mpsc::Receiver<()>,
     listeners: Vec<Serving>,
     /// Keeps the peers' connections alive after the driver's end, until they are closed in order.
     _member_thread: net::Spawner,
@@ -104,37 +105,19 @@ impl Server {
         prepare(options, settings.etcd_wal_dir.as_deref())?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        let files = disk.second_writer();
-        assemble(settings, &identity, listeners, disk, reader, Some(files)).await
+        let store_disk = disk.second_writer();
+        assemble(settings, &identity, listeners, disk, store_disk, reader).await
     }
 
-    /// Starts a member on any disk, of which `reader` is a second handle for reading.
-    /// [`Options::data_dir`] only appears in messages. The log and the store share the one handle
-    /// that writes, and the member waits for each read, so the disk should be fast.
+    /// Starts a member on a disk in memory. [`Options::data_dir`] only appears in messages.
     ///
     /// # Errors
     /// Like [`Server::start`].
-    pub async fn start_on(
-        options: &Options,
-        disk: impl Disk + Send + 'static,
-        reader: impl AsRef<dyn Disk> + Send + 'static,
-    ) -> Result<Server, StartError> {
-        Server::start_on_with(&Settings::new(options.clone()), disk, reader).await
-    }
-
-    /// Like [`Server::start_on`], with all settings.
-    ///
-    /// # Errors
-    /// Like [`Server::start`].
-    pub async fn start_on_with(
-        settings: &Settings,
-        mut disk: impl Disk + Send + 'static,
-        reader: impl AsRef<dyn Disk> + Send + 'static,
-    ) -> Result<Server, StartError> {
-        let options = &settings.options;
+    pub async fn start_on(options: &Options, mut disk: SharedDisk) -> Result<Server, StartError> {
+        let settings = &Settings::new(options.clone());
         let listeners = Listeners::bind(settings, &settings.addresses()?).await?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        assemble(settings, &identity, listeners, disk, reader, None).await
+        assemble(settings, &identity, listeners, disk.clone(), disk.clone(), disk).await
     }
 
     /// Facts about the server.
@@ -208,9 +191,7 @@ impl Server {
         if !ended.disk {
             let _ = self.disk.ended().await;
         }
-        if let Some(reads) = &mut self.reads {
-            reads.recv().await;
-        }
+        self.reads.recv().await;
         for mut listener in self.listeners {
             if !listener.has_ended() {
                 let _ = listener.ended().await;

@@ -72,7 +72,7 @@ impl Cluster {
             let serve = move || {
                 let disk = disk.clone();
                 async move {
-                    let server = Server::start_on(&options(member), disk.clone(), disk).await;
+                    let server = Server::start_on(&options(member), disk).await;
                     let ran = server.expect("it starts").run(std::future::pending()).await;
                     panic!("a server ended by itself: {ran:?}");
                 }
@@ -252,7 +252,7 @@ fn a_stopping_server_answers_its_waiting_clients() {
         let server = node.spawn(async move {
             // The two other members do not exist, so nothing is ever committed.
             let disk = SharedDisk::default();
-            let server = Server::start_on(&options(0), disk.clone(), disk).await;
+            let server = Server::start_on(&options(0), disk).await;
             let server = server.expect("it starts");
             ready.send(()).expect("somebody waits");
             server.run(async { stopped.await.expect("it is told to stop") }).await

@@ -42,6 +42,5 @@ pub use quorate_vfs as disk;
 /// The name of the component that a schedule's drills are of, if it has any.
 #[doc(hidden)]
 pub fn drilled_component(schedule: &schedule::Schedule) -> Option<&'static str> {
-    let drills = schedule.component_drills();
-    (drills.count > 0).then(|| drills.component_name())
+    schedule.component_drills().component_name()
 }

@@ -303,6 +303,8 @@ fn runs_that_are_written_down_have_the_fields_of_the_page() {
     let last = failed.lines().last().expect("the run has steps");
     let mut trace: Vec<Value> = vec![serde_json::from_str(last).expect("it is JSON")];
     // No single run has all fields.
+    run(["replay", "components", "--seed", "1", "--out", text_of(&out)]).expect_code(0);
+    repros.push(repro());
     for seed in 5..25 {
         for scenario in ["auth", "disk-faults"] {
             let seed = seed.to_string();

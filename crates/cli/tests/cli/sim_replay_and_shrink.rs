@@ -267,7 +267,7 @@ fn a_scenario_with_a_mistake_is_refused_with_file_line_and_remedy() {
     error: typo.toml:8:1: unknown field 'fault_tim'
       8 | fault_tim = "2s"
         | ^
-    help:  did you mean 'fault_time'? (known here: fault_time, live_within, event_budget, drills, absent, quiet, altered, at_rest)
+    help:  did you mean 'fault_time'? (known here: fault_time, live_within, event_budget, drills, component, absent, half_connected, unlimited_damage, removed_members_stop, quiet, altered, at_rest)
     --- exit code 2
 
     $ quorate sim smok

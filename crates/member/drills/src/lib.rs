@@ -44,7 +44,7 @@ mod server;
 
 use quorate_drill_kit::Component;
 
-/// A stored schedule finds its component by its place here, so another list needs a new format.
+/// A schedule of the formats 6 to 8 finds its component by its place here.
 pub const COMPONENTS: &[Component] = &[
     clients::LEASES,
     clients::REQUESTS,

@@ -1,4 +1,4 @@
-//! The reads that a member hands to a driver that has [deferred](crate::Member::defer_reads) them.
+//! The reads that a member hands to its driver, so that no step waits for the disk.
 
 use quorate_mvcc::Revision;
 use quorate_raft::NodeId;

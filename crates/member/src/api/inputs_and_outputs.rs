@@ -5,20 +5,22 @@ use quorate_mvcc::{Damage, StreamId, WatchId, WatchRequest, WatchResponse};
 use quorate_raft::{LogIndex, Message, NodeId, Term};
 use quorate_vfs::{DiskError, DiskOp};
 
+use crate::api::disk_reads::{ReadBatch, ReadResults};
 use crate::api::error::Error;
 use crate::api::leases::LeaseMessage;
 use crate::api::peer_store_messages::StoreMessage;
+use crate::api::renewals::{RenewalRequest, RenewalResponse};
 use crate::api::request::{Request, RequestToken, Response};
 
 /// Names a batch of disk operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BatchId(pub u64);
 
-/// The queues of a driver that has [separated](crate::Member::separate_disk_queues) them.
-#[doc(hidden)]
+/// The two queues of a member's disk. The driver carries their batches out independently, so that
+/// the log waits for no other file, and they may complete in either order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskQueue {
-    /// Appends to the log, for which clients wait.
+    /// Appends to the log, for which clients wait, and all that a start has to write.
     Log,
     /// The store's segments, the files of snapshots, and all removals.
     Store,
@@ -45,6 +47,13 @@ pub enum Input {
         /// The request itself.
         request: StreamRequest,
     },
+    /// A request arrived on a stream of renewals.
+    Renewals {
+        /// The stream.
+        stream: StreamId,
+        /// The request itself.
+        request: RenewalRequest,
+    },
     /// A timer fired.
     Timer(Timer),
     /// A batch of disk operations is done, or failed.
@@ -54,6 +63,8 @@ pub enum Input {
         /// `Ok` if the whole batch is durable.
         result: Result<(), DiskError>,
     },
+    /// A batch of reads is done.
+    Reads(ReadResults),
 }
 
 /// A request on a client's stream of watches. Streams need no opening.
@@ -106,16 +117,29 @@ pub enum Output {
         /// the stream's requests until [`StreamRequest::Close`].
         result: Result<StreamResponse, Error>,
     },
+    /// Send an answer on a stream of renewals.
+    Renewal {
+        /// The stream.
+        stream: StreamId,
+        /// The answer. An error ends the stream, whose requests the member then ignores until
+        /// [`RenewalRequest::Close`].
+        result: Result<RenewalResponse, Error>,
+    },
     /// Start a timer, or restart it with its full duration.
     SetTimer(Timer),
-    /// Carry these operations out in order, then hand in [`Input::Disk`]. One batch is under way
-    /// at a time.
+    /// Carry these operations out in order, then hand in [`Input::Disk`]. Each queue has one
+    /// batch under way at a time.
     Disk {
+        /// The queue that takes the batch.
+        queue: DiskQueue,
         /// The batch's id.
         batch: BatchId,
         /// The operations. Once the last one is done, all of them are durable.
         operations: Vec<DiskOp>,
     },
+    /// [Carry these reads out](ReadBatch::execute), then hand in [`Input::Reads`]. A step itself
+    /// reads only [what is cached](quorate_vfs::ReadDisk::read_cached).
+    Reads(ReadBatch),
     /// The member has halted, and ignores all further input. Stop it; a restart reads the disk
     /// anew.
     Halt(HaltReason),

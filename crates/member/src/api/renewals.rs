@@ -1,13 +1,9 @@
 //! The requests and answers of a client's stream of renewals.
-//!
-//! They would be variants of [`Input`](crate::Input) and [`Output`](crate::Output), but released
-//! drivers match those in full.
 
 use quorate_mvcc::{LeaseId, Revision, StreamId, Ttl};
 use quorate_raft::{NodeId, Term};
 
 /// A request on a stream of renewals. Streams need no opening.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RenewalRequest {
     /// Renews leases. Each gets one answer, in the order of the stream.
@@ -37,7 +33,6 @@ impl RenewalRequest {
 }
 
 /// The answer to one renewal of a stream.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RenewalResponse {
     /// The member that answers.

@@ -192,11 +192,6 @@ impl Journal {
         assert!(self.is_snapshot_durable(), "a member writes one snapshot at a time");
         self.write_file(state);
         self.queues.record = SnapshotRecord::WaitsForFiles(self.next_batch(), record_of(state));
-        if !self.has_separate_queues() {
-            // Within one batch, the files come before the log.
-            self.append_waiting_record();
-            self.queues.log_waits_for = Some(self.next_batch());
-        }
     }
 
     fn append_waiting_record(&mut self) {

@@ -15,7 +15,7 @@ pub(crate) type Attempt<'a> = ReadOnly<Deferring<'a>>;
 pub(crate) struct Deferring<'a> {
     reader: Option<Reader>,
     disk: &'a dyn Disk,
-    /// `None` if the driver lets the member wait for its reads.
+    /// `None` during the start, which waits for its reads.
     shelf: Option<RefCell<Shelf>>,
     lacking: RefCell<BTreeSet<DiskRead>>,
 }

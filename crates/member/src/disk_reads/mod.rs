@@ -37,7 +37,7 @@ use crate::api::disk_reads::{ReadBatch, ReadResults, Reader};
 /// has about its full speed with so many. The member's own readers are few, and wait for no place.
 const MAX_CLIENT_BATCHES: usize = 16;
 
-/// In a cell, since a feature that only reads has only `&Core`.
+/// `None` during the start. In a cell, since a feature that only reads has only `&Core`.
 #[derive(Debug, Default)]
 pub(crate) struct DiskReads(RefCell<Option<Deferred>>);
 
@@ -66,7 +66,7 @@ struct Batch {
 }
 
 impl DiskReads {
-    /// Until this is called, an attempt reads the disk itself.
+    /// Ends the start, during which an attempt reads the disk itself.
     pub(crate) fn defer(&mut self) {
         self.0.get_mut().get_or_insert_default();
     }

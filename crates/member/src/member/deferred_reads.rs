@@ -1,49 +1,14 @@
-//! Hands [deferred reads](crate::disk_reads) to the driver, and wakes the work that waits for them.
+//! Wakes the work that waits for [deferred reads](crate::disk_reads), and defers a driver's own.
 
 use quorate_vfs::Disk;
 
 use super::Member;
-use crate::api::disk_reads::{ReadBatch, ReadResults, Reader};
-use crate::time::Time;
+use crate::api::disk_reads::Reader;
 
 impl Member {
-    /// From now on a step reads only [what is cached](quorate_vfs::ReadDisk::read_cached). The
-    /// driver gets the other reads from [`Member::poll_reads`].
-    ///
-    /// # Panics
-    /// If the disk's queues are not [separate](Member::separate_disk_queues).
-    #[doc(hidden)]
-    pub fn defer_reads(&mut self) {
-        assert!(self.core.consensus.journal.has_separate_queues(), "the queues come first");
-        self.core.disk_reads.defer();
-    }
-
-    /// Takes the next reads to carry out. Call it whenever [`Member::poll`] is called.
-    #[doc(hidden)]
-    pub fn poll_reads(&mut self) -> Option<ReadBatch> {
-        self.core.disk_reads.poll()
-    }
-
-    /// Handles the results of reads, as [`Member::handle`] does an input.
-    #[doc(hidden)]
-    pub fn handle_reads(&mut self, now: Time, results: ReadResults, disk: &dyn Disk) {
-        let reader = results.reader;
-        self.core.disk_reads.complete(results);
-        if self.halted || self.maintenance.has_lost_a_record() {
-            return;
-        }
-        self.advance_clock(now);
-        self.wake(reader, disk);
-        self.carry_out_actions();
-        if !self.halted {
-            self.finish(disk);
-        }
-    }
-
     /// Lets a step of a list or a backup read as [`Reader::Driver`] with this number. Also returns
     /// whether it has lacked a read. The driver then repeats the step after the results, or
     /// [gives it up](Member::abandon_reads).
-    #[doc(hidden)]
     pub fn attempt<T>(
         &mut self,
         number: u64,
@@ -56,12 +21,11 @@ impl Member {
     }
 
     /// Drops the reads of an [attempt](Member::attempt) that will not be repeated.
-    #[doc(hidden)]
     pub fn abandon_reads(&mut self, number: u64) {
         self.core.disk_reads.abandon(Reader::Driver(number));
     }
 
-    fn wake(&mut self, reader: Reader, disk: &dyn Disk) {
+    pub(super) fn wake(&mut self, reader: Reader, disk: &dyn Disk) {
         let Member { core, actions, snapshots, maintenance, .. } = self;
         match reader {
             Reader::Apply | Reader::Driver(_) => {}

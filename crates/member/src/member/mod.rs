@@ -7,7 +7,6 @@ mod accessors;
 mod apply;
 mod authorization;
 mod deferred_reads;
-mod disk_queues;
 mod large_reads;
 mod long_work_control;
 mod membership_and_transfer;
@@ -104,6 +103,8 @@ pub struct Member {
     housekeeping: bool,
     /// Long work can go on at once, and [`Timer::Compaction`] runs for it.
     has_pending_work: bool,
+    /// Whether [`Member::start`] has not returned yet.
+    is_starting: bool,
     halted: bool,
 }
 
@@ -177,6 +178,7 @@ impl Member {
             elapsed: Elapsed::begin(now),
             housekeeping: false,
             has_pending_work: false,
+            is_starting: true,
             halted: false,
         };
         member.outputs.push_back(Output::SetTimer(Timer::Upkeep));
@@ -193,6 +195,12 @@ impl Member {
         member.finish(disk);
         member.set_step_limit(Member::DEFAULT_STEP_LIMIT);
         member
+    }
+
+    /// Ends the start, which has waited for its reads, since nobody could wait for the member yet.
+    pub(crate) fn end_start(&mut self) {
+        self.is_starting = false;
+        self.core.disk_reads.defer();
     }
 
     /// Handles one input, at `now` on the member's own clock. [`Member::poll`] returns the outputs.
@@ -226,15 +234,22 @@ impl Member {
                 let (tokens, actions) = (&mut self.requests.tokens, &mut self.actions);
                 self.watches.handle((stream, request), &self.core, tokens, actions, disk);
             }
+            Input::Renewals { stream, request } => self.handle_renewals(stream, request),
             Input::Timer(timer) => self.handle_timer(timer, disk),
             Input::Disk { batch, result: Ok(()) } => {
-                self.disk_stall.batch_completed(self.queue_of(batch), &self.core);
+                let queue = self.core.consensus.journal.queue_of(batch);
+                self.disk_stall.batch_completed(queue, &self.core);
                 self.handle_durable(batch, disk);
             }
             Input::Disk { result: Err(error), .. } => {
                 // After a failed sync nobody knows which pages are on the disk, and a second sync
                 // would not say (fsyncgate).
                 self.halt(error);
+            }
+            Input::Reads(results) => {
+                let reader = results.reader;
+                self.core.disk_reads.complete(results);
+                self.wake(reader, disk);
             }
         }
         self.carry_out_actions();
@@ -300,7 +315,15 @@ impl Member {
 
     /// Takes the next output. The driver has to begin outputs in this order.
     pub fn poll(&mut self) -> Option<Output> {
-        self.outputs.pop_front()
+        if let Some(output) = self.outputs.pop_front() {
+            return Some(output);
+        }
+        // These two are made only now, so that an answer has the newest header, and no read is
+        // handed out that the step has given up meanwhile.
+        if let Some((stream, result)) = self.renewals.poll(&self.core) {
+            return Some(Output::Renewal { stream, result });
+        }
+        self.core.disk_reads.poll().map(Output::Reads)
     }
 
     fn advance_clock(&mut self, now: Time) {
@@ -526,11 +549,13 @@ impl Member {
         if !consensus.raft.view().abstains {
             consensus.journal.caught_up();
         }
-        while let Some((batch, operations)) = consensus.journal.submit(&mut state.store) {
-            if consensus.journal.queue_of(batch) == DiskQueue::Store {
+        let submit = if self.is_starting { Journal::submit_start } else { Journal::submit };
+        while let Some((batch, operations)) = submit(&mut consensus.journal, &mut state.store) {
+            let queue = consensus.journal.queue_of(batch);
+            if queue == DiskQueue::Store {
                 disk_reads.note_submitted(&operations);
             }
-            self.outputs.push_back(Output::Disk { batch, operations });
+            self.outputs.push_back(Output::Disk { queue, batch, operations });
         }
         if self.waiting() + self.renewals_under_way() > 0 && !self.housekeeping {
             self.housekeeping = true;

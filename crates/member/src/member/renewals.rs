@@ -1,32 +1,16 @@
-//! Lets a driver hand in the requests of streams of renewals, and take their answers.
+//! Takes the requests of streams of renewals, and begins their renewals.
 
 use quorate_mvcc::StreamId;
 use quorate_vfs::Disk;
 
 use super::Member;
-use crate::api::error::Error;
-use crate::api::renewals::{RenewalRequest, RenewalResponse};
+use crate::api::renewals::RenewalRequest;
 use crate::features::leases::enqueue_query;
-use crate::time::Time;
 
 impl Member {
-    /// Like [`Member::handle`], for a request on a stream of renewals. A driver that calls this also
-    /// has to [poll for answers](Member::poll_renewal) after each input.
-    #[doc(hidden)]
-    pub fn handle_renewals(
-        &mut self,
-        now: Time,
-        stream: StreamId,
-        request: RenewalRequest,
-        disk: &dyn Disk,
-    ) {
-        if self.halted || self.maintenance.has_lost_a_record() {
-            return;
-        }
-        self.advance_clock(now);
+    pub(super) fn handle_renewals(&mut self, stream: StreamId, request: RenewalRequest) {
         self.extend_on_arrival(&request);
         self.renewals.handle(stream, request, &self.core);
-        self.finish(disk);
     }
 
     fn extend_on_arrival(&mut self, request: &RenewalRequest) {
@@ -49,17 +33,9 @@ impl Member {
         self.carry_out_actions();
     }
 
-    /// Takes the next answer on a stream of renewals. An error ends the stream, whose requests the
-    /// member then ignores until [`RenewalRequest::Close`].
-    #[doc(hidden)]
-    pub fn poll_renewal(&mut self) -> Option<(StreamId, Result<RenewalResponse, Error>)> {
-        self.renewals.poll(&self.core)
-    }
-
     /// How many renewals of streams and of peers are under way. They have limits of their own, and
     /// do not count as [waiting](Member::waiting): their number follows that of the leases, and a
     /// refusal would cost a client all of those.
-    #[doc(hidden)]
     #[must_use]
     pub fn renewals_under_way(&self) -> usize {
         self.requests.reads.bulk_renewals() + self.leases.forwarded_bulk_renewals()

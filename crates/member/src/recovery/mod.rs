@@ -133,7 +133,9 @@ impl Member {
         let Some(contents) = contents else {
             let metadata = Bytes::from(metadata.encode_to_vec());
             let wal = Wal::create(disk, &layout.wal, metadata, config.wal)?;
-            return Ok((start_new_member(config, disk, wal, &layout, now)?, Recovery::default()));
+            let mut member = start_new_member(config, disk, wal, &layout, now)?;
+            member.end_start();
+            return Ok((member, Recovery::default()));
         };
         let plan = plan(&config, disk, &contents, &layout)?;
         let lacks_fallback = plan.lacks_fallback(&config, disk, &contents, &layout)?;
@@ -147,10 +149,11 @@ impl Member {
         if lacks_fallback {
             member.replace_snapshot();
         }
-        match member.check_earlier_loss(disk)? {
-            Some(damage) => Err(RecoveryError::RecordLost(damage)),
-            None => Ok((member, recovery)),
+        if let Some(damage) = member.check_earlier_loss(disk)? {
+            return Err(RecoveryError::RecordLost(damage));
         }
+        member.end_start();
+        Ok((member, recovery))
     }
 }
 

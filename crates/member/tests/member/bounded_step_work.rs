@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_member::{
-    Error, Input, LeaseRequest, LeaseResponse, RenewalRequest, Request, ResponseBody,
+    Config, Error, Input, LeaseRequest, LeaseResponse, RenewalRequest, Request, ResponseBody,
     StreamRequest, Timer,
 };
 use quorate_mvcc::{
@@ -35,10 +35,16 @@ fn puts() -> impl Iterator<Item = Request> {
 
 /// Three members with a lease and its keys. The first one leads, and has this limit.
 fn filled(limit: u64) -> Group {
-    let mut group = Group::with(3, |config| {
-        (config.store.flush_bytes, config.store.segment_bytes) = (128, 1_024);
-        (config.snapshot_every, config.snapshot_keep) = (25, 0);
-    });
+    filled_with(limit, small_files)
+}
+
+fn small_files(config: &mut Config) {
+    (config.store.flush_bytes, config.store.segment_bytes) = (128, 1_024);
+    (config.snapshot_every, config.snapshot_keep) = (25, 0);
+}
+
+fn filled_with(limit: u64, adjust: fn(&mut Config)) -> Group {
+    let mut group = Group::with(3, adjust);
     group.campaign(0);
     group.settle();
     group.write([grant(1, 1_000)].into_iter().chain(puts()));
@@ -143,7 +149,12 @@ fn a_deletion_that_a_loss_of_power_interrupts_is_applied_again() {
 
 #[test]
 fn a_deletion_waits_for_a_slow_disk_instead_of_filling_memory() {
-    let (mut group, [delete, ..]) = (filled(STEP_LIMIT), deletions());
+    // A deletion may fill a sixteenth of this backlog.
+    let small_backlog = |config: &mut Config| {
+        small_files(config);
+        config.max_unwritten_bytes = 4 << 10;
+    };
+    let (mut group, [delete, ..]) = (filled_with(STEP_LIMIT, small_backlog), deletions());
     let token = group.ask(0, delete);
     group.settle();
     while group.members[0].has_pending_work() {
@@ -175,11 +186,10 @@ fn guarantee_25_a_streams_renewal_is_answered_during_a_deletion_with_authenticat
     group.ask_as(0, Some(&root), delete("k", "k60"));
     work(&mut group, 0, 1);
     let renewal = RenewalRequest::Renew { credential: Some(root), leases: vec![Some(lease(2))] };
-    group.members[0].handle_renewals(group.now, StreamId(1), renewal, &group.disks[0]);
-    group.collect(0);
+    group.input(0, Input::Renewals { stream: StreamId(1), request: renewal });
     group.settle();
     assert!(group.members[0].store().is_in_long_write());
-    let (_, answer) = group.members[0].poll_renewal().expect("it does not wait");
+    let answer = group.take_renewals(0).pop().expect("it does not wait");
     assert_eq!(answer.expect("it is permitted").ttl, Some(Ttl(5)));
 }
 

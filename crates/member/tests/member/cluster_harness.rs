@@ -1,4 +1,5 @@
-//! A small cluster in memory: every output waits until a test carries it out.
+//! A small cluster in memory: every output waits until a test carries it out. Only reads are done
+//! at once, unless the test [holds them](Group::hold_reads).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -9,7 +10,8 @@ use quorate_vfs::{DiskOp, DiskPath, MemDisk, ReadDisk};
 
 use quorate_member::{
     Attributes, BatchId, Config, DiskQueue, Error, HaltReason, Input, Member, Output, PeerMessage,
-    Recovery, Request, RequestToken, Response, ResponseBody, Time, Timer,
+    ReadBatch, Reader, Recovery, RenewalResponse, Request, RequestToken, Response, ResponseBody,
+    Time, Timer,
 };
 
 pub(super) const SECOND: u64 = 1_000_000_000;
@@ -20,6 +22,10 @@ pub(super) struct Group {
     pub(super) disks: Vec<MemDisk>,
     /// Batches that were handed out and not carried out.
     pub(super) batches: Vec<VecDeque<(BatchId, Vec<DiskOp>)>>,
+    /// The queue that each member has named for each of its batches.
+    queues: BTreeMap<(usize, BatchId), DiskQueue>,
+    /// The reads that wait, for the members whose reads are held.
+    reads: BTreeMap<usize, VecDeque<ReadBatch>>,
     /// Messages under way.
     pub(super) messages: VecDeque<PeerMessage>,
     pub(super) replies: BTreeMap<RequestToken, Result<Response, Error>>,
@@ -27,6 +33,8 @@ pub(super) struct Group {
     pub(super) told: BTreeMap<(usize, StreamId), Vec<WatchResponse>>,
     /// Streams that members ended, and why.
     pub(super) ended: Vec<(usize, StreamId, Error)>,
+    /// The answers on each member's streams of renewals.
+    renewals: BTreeMap<usize, Vec<Result<RenewalResponse, Error>>>,
     pub(super) timers: BTreeSet<(usize, Timer)>,
     pub(super) halted: Vec<(usize, HaltReason)>,
     pub(super) now: Time,
@@ -67,10 +75,13 @@ impl Group {
             members: Vec::new(),
             disks: vec![MemDisk::new(); size],
             batches: vec![VecDeque::new(); size],
+            queues: BTreeMap::new(),
+            reads: BTreeMap::new(),
             messages: VecDeque::new(),
             replies: BTreeMap::new(),
             told: BTreeMap::new(),
             ended: Vec::new(),
+            renewals: BTreeMap::new(),
             timers: BTreeSet::new(),
             halted: Vec::new(),
             now: Time(SECOND),
@@ -190,8 +201,37 @@ impl Group {
     }
 
     fn position_in(&self, index: usize, queue: DiskQueue) -> Option<usize> {
-        let member = &self.members[index];
-        self.batches[index].iter().position(|(batch, _)| member.queue_of(*batch) == queue)
+        self.batches[index].iter().position(|(batch, _)| self.queues[&(index, *batch)] == queue)
+    }
+
+    /// From now on, a member's reads wait until the test [takes them](Group::take_read).
+    pub(super) fn hold_reads(&mut self, index: usize) {
+        self.reads.entry(index).or_default();
+    }
+
+    /// The oldest batch of a member's reads that is held.
+    pub(super) fn take_read(&mut self, index: usize) -> Option<ReadBatch> {
+        self.collect(index);
+        self.reads.get_mut(&index)?.pop_front()
+    }
+
+    /// Carries a batch of reads out, and hands in its results.
+    pub(super) fn read(&mut self, index: usize, batch: ReadBatch) {
+        self.input(index, Input::Reads(batch.execute(&self.disks[index])));
+    }
+
+    /// A snapshot is loaded in steps of long work. One that has lacked a read is repeated at once too.
+    fn read_at_once(&mut self, index: usize, batch: ReadBatch) {
+        let is_of_snapshot = matches!(batch.reader, Reader::Load | Reader::Replace);
+        self.read(index, batch);
+        if is_of_snapshot {
+            self.fire(index, Timer::Compaction);
+        }
+    }
+
+    /// The answers that a member has given on streams of renewals since the last call.
+    pub(super) fn take_renewals(&mut self, index: usize) -> Vec<Result<RenewalResponse, Error>> {
+        self.renewals.remove(&index).unwrap_or_default()
     }
 
     pub(super) fn deliver(&mut self, message: PeerMessage) {
@@ -232,6 +272,7 @@ impl Group {
     /// Loses what is not synced, and starts the member again.
     pub(super) fn power_loss(&mut self, index: usize) -> Recovery {
         self.batches[index].clear();
+        self.reads.remove(&index);
         self.disks[index].power_loss(|_| false);
         let config = self.next_life(index);
         let disk = &mut self.disks[index];
@@ -295,11 +336,18 @@ impl Group {
                 Output::SetTimer(timer) => {
                     self.timers.insert((index, timer));
                 }
-                Output::Disk { batch, operations } => {
-                    let queue = self.members[index].queue_of(batch);
+                Output::Renewal { result, .. } => {
+                    self.renewals.entry(index).or_default().push(result);
+                }
+                Output::Disk { queue, batch, operations } => {
                     assert_eq!(self.position_in(index, queue), None, "one batch at a time");
+                    self.queues.insert((index, batch), queue);
                     self.batches[index].push_back((batch, operations));
                 }
+                Output::Reads(batch) => match self.reads.get_mut(&index) {
+                    Some(held) => held.push_back(batch),
+                    None => self.read_at_once(index, batch),
+                },
                 Output::Halt(reason) => self.halted.push((index, reason)),
             }
         }

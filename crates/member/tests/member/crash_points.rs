@@ -45,13 +45,13 @@ fn start(disk: &mut MemDisk, life: u64, now: Time) -> Member {
 fn settle(member: &mut Member, disk: &mut MemDisk, now: Time) {
     while let Some(output) = member.poll() {
         match output {
-            Output::Disk { batch, operations } => {
+            Output::Disk { batch, operations, .. } => {
                 DiskOp::execute_all(&operations, disk).expect("the disk is sound");
                 member.handle(now, Input::Disk { batch, result: Ok(()) }, disk);
             }
+            Output::Reads(batch) => member.handle(now, Input::Reads(batch.execute(disk)), disk),
             Output::Halt(reason) => panic!("it halts: {reason}"),
-            Output::Send(_) | Output::Reply { .. } | Output::Watch { .. } | Output::SetTimer(_) => {
-            }
+            _ => {}
         }
     }
 }

@@ -32,8 +32,7 @@ fn cold_with_snapshots(config: &mut Config) {
 
 fn deferring(adjust: fn(&mut Config)) -> Group {
     let mut group = Group::with(3, adjust);
-    group.members[0].separate_disk_queues();
-    group.members[0].defer_reads();
+    group.hold_reads(0);
     group.campaign(0);
     group.settle();
     group
@@ -53,7 +52,7 @@ fn scattered() -> Group {
 }
 
 fn take_reads(group: &mut Group) -> Vec<ReadBatch> {
-    std::iter::from_fn(|| group.members[0].poll_reads()).collect()
+    std::iter::from_fn(|| group.take_read(0)).collect()
 }
 
 /// Carries out these reads and all further ones, and returns how many rounds that took.
@@ -72,15 +71,9 @@ fn finish_reads(group: &mut Group, mut batches: Vec<ReadBatch>) -> usize {
         }
         rounds += 1;
         for batch in std::mem::take(&mut batches) {
-            carry_out(group, 0, batch);
+            group.read(0, batch);
         }
     }
-}
-
-fn carry_out(group: &mut Group, index: usize, batch: ReadBatch) {
-    let results = batch.execute(&group.disks[index]);
-    group.members[index].handle_reads(group.now, results, &group.disks[index]);
-    group.collect(index);
 }
 
 /// A group whose leader has begun a get, and the reads for which that waits.
@@ -206,10 +199,12 @@ fn a_repair_makes_no_read_in_its_step() {
         for _ in 0..40 {
             // A step that read for itself would find no file, and take that for damage.
             group.members[0].handle(group.now, Input::Timer(Timer::Upkeep), &MemDisk::new());
-            group.collect(0);
-            let batches = take_reads(&mut group);
-            repair_reads += batches.iter().filter(|it| it.reader == Reader::Repair).count();
-            finish_reads(&mut group, batches);
+            while let Some(batch) = group.take_read(0) {
+                repair_reads += usize::from(batch.reader == Reader::Repair);
+                let results = Input::Reads(batch.execute(&group.disks[0]));
+                group.members[0].handle(group.now, results, &MemDisk::new());
+            }
+            finish_reads(&mut group, Vec::new());
             group.write([put("next", "segment")]);
         }
         let Health { found, repaired, .. } = group.members[0].health();
@@ -246,7 +241,7 @@ fn a_member_that_has_halted_answers_no_read_whose_result_comes_later() {
     let (batch, operations) = group.batches[0].pop_front().expect("the put is written");
     let error = DiskError::NoSpace { path: operations[0].path().clone() };
     group.input(0, Input::Disk { batch, result: Err(error) });
-    reads.into_iter().for_each(|batch| carry_out(&mut group, 0, batch));
+    reads.into_iter().for_each(|batch| group.read(0, batch));
     assert!(!group.replies.contains_key(&token));
 }
 
@@ -258,7 +253,7 @@ fn the_result_of_a_read_tells_the_time_like_any_other_input() {
     group.fire(0, Timer::Housekeeping);
     assert!(!group.members[0].is_disk_stalled());
     group.now.0 += SECOND;
-    reads.into_iter().for_each(|batch| carry_out(&mut group, 0, batch));
+    reads.into_iter().for_each(|batch| group.read(0, batch));
     assert!(group.members[0].is_disk_stalled(), "the log has waited for two seconds");
 }
 
@@ -314,8 +309,7 @@ fn the_disk_is_spared_the_reads_that_the_driver_gives_up() {
 #[test]
 fn a_disk_that_reads_for_the_transfer_of_a_snapshot_is_not_stalled() {
     let mut group = deferring(cold_with_snapshots);
-    group.members[2].separate_disk_queues();
-    group.members[2].defer_reads();
+    group.hold_reads(2);
     // An entry waits for a read that hangs, at the follower.
     let touch = || {
         Request::Put(PutRequest { key: "a".into(), ignore_value: true, ..PutRequest::default() })
@@ -333,7 +327,7 @@ fn a_disk_that_reads_for_the_transfer_of_a_snapshot_is_not_stalled() {
     while !unseen.is_empty() {
         group.settle();
         let mut polled = [0, 2].into_iter();
-        let next = polled.find_map(|index| Some((index, group.members[index].poll_reads()?)));
+        let next = polled.find_map(|index| Some((index, group.take_read(index)?)));
         let (index, batch) = next.expect("the transfer goes on");
         if batch.reader == Reader::Apply {
             continue;
@@ -346,7 +340,7 @@ fn a_disk_that_reads_for_the_transfer_of_a_snapshot_is_not_stalled() {
             }
             assert!(group.members[index].is_disk_stalled());
         }
-        carry_out(&mut group, index, batch);
+        group.read(index, batch);
         assert!(!group.members[index].is_disk_stalled(), "{unseen:?}");
     }
 }

@@ -19,9 +19,8 @@ fn small_files(config: &mut Config) {
     config.max_unwritten_bytes = 16 << 10;
 }
 
-fn led_with_two_queues(size: usize) -> Group {
+fn led_with_small_files(size: usize) -> Group {
     let mut group = Group::with(size, small_files);
-    group.members.iter_mut().for_each(Member::separate_disk_queues);
     group.campaign(0);
     group.settle();
     group
@@ -60,7 +59,7 @@ fn role_after(group: &mut Group, seconds: u64) -> Role {
 
 #[test]
 fn puts_are_answered_while_a_removal_hangs_and_a_snapshot_waits_for_its_files() {
-    let mut group = led_with_two_queues(1);
+    let mut group = led_with_small_files(1);
     let is_removal = |operation: &DiskOp| matches!(operation, DiskOp::Remove { file } if Member::is_of_log(file));
     let mut numbers = 0..100;
     while !group.batches[0].iter().any(|(_, operations)| operations.iter().any(is_removal)) {
@@ -85,7 +84,7 @@ fn a_loss_of_power_in_any_order_of_the_queues_keeps_each_acknowledged_put() {
     let mut snapshots = BTreeSet::new();
     // Each bit says which queue goes next, and the highest one marks the loss of power.
     for order in 1..1_u32 << (CHOICES + 1) {
-        let mut group = led_with_two_queues(1);
+        let mut group = led_with_small_files(1);
         group.write((0..9).map(put));
         let mut acknowledged = 8;
         let mut token = group.ask(0, put(9));
@@ -110,7 +109,7 @@ fn a_loss_of_power_in_any_order_of_the_queues_keeps_each_acknowledged_put() {
 
 #[test]
 fn a_leader_hands_over_only_once_its_stores_queue_has_long_kept_it_from_writing() {
-    let mut group = led_with_two_queues(3);
+    let mut group = led_with_small_files(3);
     let write = |group: &mut Group, number| {
         let token = group.ask(0, put(number));
         settle_without_store(group);
@@ -129,7 +128,7 @@ fn a_leader_hands_over_only_once_its_stores_queue_has_long_kept_it_from_writing(
 
 #[test]
 fn a_new_member_catches_up_from_an_older_snapshot_while_the_stores_queue_hangs() {
-    let mut group = led_with_two_queues(3);
+    let mut group = led_with_small_files(3);
     group.write((0..12).map(put));
     assert!(group.members[0].view().log.base() > LogIndex::ZERO);
     group.join();
@@ -146,7 +145,6 @@ fn a_backlog_that_is_just_large_enough_to_refuse_writes_counts_as_a_stall() {
         config.store.flush_bytes = 1;
         config.max_unwritten_bytes = LIMIT;
     });
-    group.members[0].separate_disk_queues();
     group.settle();
     let mut write = |len: u64| {
         let value = vec![0; len as usize].into();
@@ -166,7 +164,7 @@ fn a_backlog_that_is_just_large_enough_to_refuse_writes_counts_as_a_stall() {
 
 #[test]
 fn a_large_delete_fills_only_a_small_part_of_the_backlog_while_the_stores_queue_hangs() {
-    let mut group = led_with_two_queues(1);
+    let mut group = led_with_small_files(1);
     let put = |key| Request::Put(PutRequest { key, ..PutRequest::default() });
     group.write((0..40).map(numbered).map(put));
     group.members[0].set_step_limit(1);

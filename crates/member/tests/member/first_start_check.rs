@@ -85,15 +85,23 @@ fn a_member_answers_without_a_search_of_the_entries_that_a_snapshot_replaces() {
     let disk = &mut MemDisk::new();
     let (mut member, _) =
         Member::start(Config::new(to, 7, None, 1 << 32), disk, Time(0)).expect("an empty disk");
+    let mut sent = Vec::new();
     for message in [
         FirstStartMessage::NeverStarted.between(from, to),
         raft(Body::Commit { commit: LogIndex::ZERO }, Vec::new()),
         raft(Body::Snapshot(snapshot.into()), vec![leader.manifests()[0].encode()]),
         FirstStartMessage::Question.between(asker, to),
     ] {
+        sent.clear();
         member.handle(Time(0), Input::Peer(message), disk);
+        while let Some(output) = member.poll() {
+            match output {
+                Output::Reads(it) => member.handle(Time(0), Input::Reads(it.execute(disk)), disk),
+                Output::Send(message) => sent.push(message),
+                _ => {}
+            }
+        }
     }
     assert_eq!((member.applied(), member.view().log.base()), (LogIndex::ZERO, LogIndex(1 << 50)));
-    let mut outputs = std::iter::from_fn(|| member.poll());
-    assert!(outputs.any(|output| matches!(output, Output::Send(it) if it.to() == asker)));
+    assert!(sent.iter().any(|message| message.to() == asker));
 }

@@ -262,7 +262,6 @@ fn a_full_queue_of_the_store_is_stalled_eight_timeouts_after_its_last_batch() {
         config.store.flush_bytes = 1;
         config.max_unwritten_bytes = 4_000;
     });
-    group.members[0].separate_disk_queues();
     group.settle();
     for bytes in [10, 5_000] {
         let value = vec![b'v'; bytes].into();

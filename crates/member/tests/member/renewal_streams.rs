@@ -22,14 +22,13 @@ fn renew(group: &mut Group, index: usize, stream: StreamId, ids: impl IntoIterat
 }
 
 fn send(group: &mut Group, index: usize, stream: StreamId, request: RenewalRequest) {
-    group.members[index].handle_renewals(group.now, stream, request, &group.disks[index]);
-    group.collect(index);
+    group.input(index, Input::Renewals { stream, request });
 }
 
 /// The lease and the TTL of each answer that is ready.
 fn answers(group: &mut Group, index: usize) -> Vec<Result<(i64, u64), Error>> {
-    let ready = std::iter::from_fn(|| group.members[index].poll_renewal());
-    let summary = |(_, answer): (_, Result<quorate_member::RenewalResponse, _>)| {
+    let ready = group.take_renewals(index).into_iter();
+    let summary = |answer: Result<quorate_member::RenewalResponse, _>| {
         answer.map(|answer| (LeaseId::to_wire(answer.lease), answer.ttl.map_or(GONE, |ttl| ttl.0)))
     };
     ready.map(summary).collect()

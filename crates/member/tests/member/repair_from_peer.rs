@@ -325,7 +325,6 @@ fn begin_fetching(group: &mut Group) {
 #[test]
 fn a_member_is_stalled_if_the_files_of_a_snapshot_that_it_has_fetched_hang() {
     let (mut group, _) = held_up(often);
-    group.members[BLOCKED_MEMBER].separate_disk_queues();
     begin_fetching(&mut group);
     while group.members[BLOCKED_MEMBER].is_receiving_snapshot() {
         assert!(group.sync_or_deliver());
@@ -340,7 +339,7 @@ fn a_member_is_stalled_if_the_files_of_a_snapshot_that_it_has_fetched_hang() {
 #[test]
 fn an_offer_is_not_given_up_because_the_members_own_disk_is_slow() {
     let (mut group, _) = held_up(often);
-    slow_store::defer(&mut group, BLOCKED_MEMBER);
+    group.hold_reads(BLOCKED_MEMBER);
     begin_fetching(&mut group);
     for _ in 0..20 {
         slow_store::pass(&mut group, BLOCKED_MEMBER, 1);

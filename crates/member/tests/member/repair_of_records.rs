@@ -1,11 +1,11 @@
 //! What a member asks its peers about damaged records, and what it does with their answers.
 
 use quorate_member::{PeerMessage, Request, StoreMessage, Timer};
-use quorate_mvcc::{ChangeId, CompactRequest, DamagedPart, Revision};
+use quorate_mvcc::{ChangeId, CompactRequest, Damage, DamagedPart, Revision};
 use quorate_raft::{Change, MembershipChange, NodeId};
 
 use super::cluster_harness::{Group, SECOND, get, put};
-use super::slow_store::{cold, defer, finish_reads, stored};
+use super::slow_store::{cold, finish_reads, stored};
 
 const RETRY_NS: u64 = SECOND / 2;
 /// The revision of "b".
@@ -56,10 +56,12 @@ fn records_are_requested_32_at_a_time_until_their_copies_come_and_repair_them_at
     group.beat(0);
     group.rot(0, &[".data"]);
     group.members[0].set_scrub_interval(Some(0));
-    let requests = [0, RETRY_NS - 1, 1].map(|time| requests_after(&mut group, time).len());
-    assert_eq!(requests, [32, 0, 32]);
+    let requests = [0, RETRY_NS - 1, 1].map(|time| requests_after(&mut group, time));
+    assert_eq!(requests.each_ref().map(Vec::len), [32, 0, 32]);
     group.settle();
-    assert_eq!(group.members[0].health().repaired, 32);
+    let is_requested = |damage: &Damage| matches!(&damage.part, DamagedPart::Record { change: Some(it), .. } if requests[0].contains(it));
+    assert!(!group.members[0].damage().any(is_requested));
+    assert!(group.members[0].health().repaired >= 32);
 }
 
 #[test]
@@ -90,7 +92,7 @@ fn a_peer_is_asked_until_its_removal_is_committed() {
 fn a_copy_is_kept_until_the_reads_that_check_it_are_done() {
     let mut group = two_damaged();
     assert_eq!(requests_after(&mut group, 0).len(), 2);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     group.settle_without(&[NodeId(3)]);
     assert_eq!(group.members[0].health().repaired, 0);
     finish_reads(&mut group, 0, |_| true);
@@ -114,7 +116,7 @@ fn a_read_stops_delaying_a_compaction_that_may_have_taken_its_record_from_the_pe
     for revision in [2, 3, 4].map(Revision) {
         let mut group = stored(cold);
         group.rot(0, &[".data"]);
-        defer(&mut group, 0);
+        group.hold_reads(0);
         group.ask(0, get("b"));
         finish_reads(&mut group, 0, |_| true);
         group.write([Request::Compact(CompactRequest { revision })]);

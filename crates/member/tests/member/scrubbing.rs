@@ -76,10 +76,14 @@ fn idle(member: &mut Member, disk: &mut CachedDisk, seconds: u64) -> u64 {
     for _ in 0..30 {
         member.handle(now, Input::Timer(Timer::Upkeep), disk);
         while let Some(output) = member.poll() {
-            if let Output::Disk { batch, operations } = output {
-                let result = DiskOp::execute_all(&operations, disk);
-                member.handle(now, Input::Disk { batch, result }, disk);
-            }
+            let input = match output {
+                Output::Disk { batch, operations, .. } => {
+                    Input::Disk { batch, result: DiskOp::execute_all(&operations, disk) }
+                }
+                Output::Reads(batch) => Input::Reads(batch.execute(disk)),
+                _ => continue,
+            };
+            member.handle(now, input, disk);
         }
     }
     disk.reads_of_medium.take()

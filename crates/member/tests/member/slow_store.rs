@@ -28,20 +28,13 @@ pub(super) fn stored(adjust: fn(&mut Config)) -> Group {
     group
 }
 
-pub(super) fn defer(group: &mut Group, index: usize) {
-    group.members[index].separate_disk_queues();
-    group.members[index].defer_reads();
-}
-
 /// Settles, and carries out the reads of some readers; those of the others hang for ever.
 pub(super) fn finish_reads(group: &mut Group, index: usize, is_done: fn(Reader) -> bool) {
     loop {
         group.settle();
-        match group.members[index].poll_reads() {
+        match group.take_read(index) {
             Some(batch) if is_done(batch.reader) => {
-                let results = batch.execute(&group.disks[index]);
-                group.members[index].handle_reads(group.now, results, &group.disks[index]);
-                group.collect(index);
+                group.read(index, batch);
             }
             Some(_) => {}
             None if group.members[index].has_pending_work() => group.fire(index, Timer::Compaction),
@@ -62,33 +55,30 @@ pub(super) fn pass(group: &mut Group, index: usize, seconds: u64) {
 #[test]
 fn a_write_to_another_place_does_not_repeat_a_read() {
     let mut group = stored(cold);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     let token = group.ask(0, get("a"));
     group.settle();
-    let read = group.members[0].poll_reads().expect("nothing is cached");
+    let read = group.take_read(0).expect("nothing is cached");
     group.write([put("d", "1")]);
-    let results = read.execute(&group.disks[0]);
-    group.members[0].handle_reads(group.now, results, &group.disks[0]);
-    group.collect(0);
+    group.read(0, read);
     assert_eq!(value(group.answer(token)), Some("1".into()));
 }
 
 #[test]
 fn an_entry_reads_a_damaged_record_again_at_the_next_upkeep_and_not_before() {
     let mut group = stored(cold);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     group.rot(0, &[".data"]);
     let token = group.ask(0, keep_value("a"));
     group.settle();
-    while let Some(read) = group.members[0].poll_reads() {
-        let results = read.execute(&group.disks[0]);
-        group.members[0].handle_reads(group.now, results, &group.disks[0]);
+    while let Some(read) = group.take_read(0) {
+        group.read(0, read);
         if group.members[0].damage().next().is_some() {
             break;
         }
     }
     group.beat(0);
-    assert!(group.members[0].poll_reads().is_none());
+    assert!(group.take_read(0).is_none());
     // The same bits flip back, as if the disk had only misread them.
     group.rot(0, &[".data"]);
     group.fire(0, Timer::Upkeep);
@@ -99,7 +89,7 @@ fn an_entry_reads_a_damaged_record_again_at_the_next_upkeep_and_not_before() {
 #[test]
 fn an_entry_stops_waiting_for_a_read_that_only_a_client_who_has_left_needs() {
     let mut group = stored(cold);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     let put = PutRequest { key: "a".into(), prev_kv: true, ..PutRequest::default() };
     let token = group.ask(0, Request::Put(put));
     finish_reads(&mut group, 0, |_| false);
@@ -112,7 +102,7 @@ fn an_entry_stops_waiting_for_a_read_that_only_a_client_who_has_left_needs() {
 fn no_lease_expires_and_the_log_goes_on_while_an_entry_waits_for_a_read() {
     let mut group = stored(cold);
     group.write([grant(1, 2)]);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     group.ask(0, keep_value("a"));
     group.settle();
     group.ask(0, put("d", "1"));
@@ -131,17 +121,17 @@ fn a_follower_that_waits_for_a_chunk_blocks_its_leader_beside_a_read_that_nobody
         often(config);
     });
     write_without(&mut group, 2);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     let put = PutRequest { key: "b".into(), prev_kv: true, ..PutRequest::default() };
     group.ask(0, Request::Put(put));
     for _ in 0..9 {
         group.settle_without(&[NodeId(3)]);
-        while group.members[0].poll_reads().is_some() {}
+        while group.take_read(0).is_some() {}
         pass(&mut group, 0, 1);
     }
     assert!(!group.members[0].is_disk_stalled(), "the put's client has left");
     group.beat(0);
-    let read = group.members[0].poll_reads().expect("the follower needs a snapshot");
+    let read = group.take_read(0).expect("the follower needs a snapshot");
     assert_eq!(read.reader, Reader::Chunk(NodeId(3)));
     assert!(!is_stalled_after(&mut group, 7));
     assert!(is_stalled_after(&mut group, 1));
@@ -153,7 +143,7 @@ fn a_stall_counts_from_the_first_block_if_both_a_read_and_the_stores_queue_hang(
         cold(config);
         config.max_unwritten_bytes = 4_000;
     });
-    defer(&mut group, 0);
+    group.hold_reads(0);
     group.ask(0, put("d", "1"));
     group.ask(0, keep_value("a"));
     settle_without_store(&mut group);
@@ -169,7 +159,7 @@ fn a_leaders_snapshot_ends_the_wait_for_an_entrys_read() {
         cold(config);
         often(config);
     });
-    defer(&mut group, 2);
+    group.hold_reads(2);
     group.write([keep_value("a")]);
     group.beat(0);
     finish_reads(&mut group, 2, |_| false);
@@ -193,7 +183,7 @@ fn rot_in_a_segment_that_only_snapshots_name_is_found_through_deferred_reads() {
     group.write([Request::Compact(CompactRequest { revision })]);
     // The segment has only old values of "a".
     group.rot(0, &["0000000000000002.data"]);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     group.members[0].set_scrub_interval(Some(0));
     for _ in 0..10 {
         group.fire(0, Timer::Upkeep);

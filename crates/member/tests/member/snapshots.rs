@@ -263,7 +263,6 @@ fn a_slow_store_does_not_stall_a_leader_that_has_replaced_a_refused_snapshot() {
     }
     group.settle();
     write(&mut group, 1);
-    group.members[0].separate_disk_queues();
     group.members[0].replace_snapshot();
     group.fire(0, Timer::Upkeep);
     while group.sync_queue(0, DiskQueue::Log) {}

@@ -6,7 +6,7 @@ use quorate_raft::{NodeId, Role};
 
 use super::cluster_harness::{Group, SECOND};
 use super::repair_from_peer::keep_value;
-use super::slow_store::{cold, defer, finish_reads, stored};
+use super::slow_store::{cold, finish_reads, stored};
 use super::snapshots::{begin_transfer, fetch, led, often, write_without};
 
 /// Lets an election timeout pass for all members, and returns the first one's role. Only Raft's
@@ -47,7 +47,7 @@ fn a_leader_that_damage_blocks_hands_over_and_does_not_blame_its_disk() {
 fn reading_a_damaged_record_again_and_again_is_no_progress() {
     let mut group = stored(cold);
     group.rot(0, &[".data"]);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     group.ask(0, keep_value("a"));
     pass(&mut group, true);
     let time = handover_time(&mut group, |group| {
@@ -61,7 +61,7 @@ fn reading_a_damaged_record_again_and_again_is_no_progress() {
 #[test]
 fn members_that_all_stand_still_hold_no_election_until_one_goes_on() {
     let mut group = stored(cold);
-    (0..3).for_each(|index| defer(&mut group, index));
+    (0..3).for_each(|index| group.hold_reads(index));
     group.ask(0, keep_value("a"));
     let term = group.members[0].view().term;
     let pass_with_checks = |group: &mut Group| {
@@ -98,16 +98,15 @@ fn reads_for_a_follower_do_not_hide_that_an_entry_waits() {
         often(config);
     });
     let (index, chunk) = begin_transfer(&mut group);
-    defer(&mut group, 0);
+    group.hold_reads(0);
     group.ask(0, keep_value("a"));
     pass(&mut group, false);
     let mut offsets = 1..;
     let time = handover_time(&mut group, |group| {
         group.deliver(fetch(index, ChunkId { offset: offsets.next().unwrap(), len: 1, ..chunk }));
-        while let Some(batch) = group.members[0].poll_reads() {
+        while let Some(batch) = group.take_read(0) {
             if batch.reader != Reader::Apply {
-                let results = batch.execute(&group.disks[0]);
-                group.members[0].handle_reads(group.now, results, &group.disks[0]);
+                group.read(0, batch);
             }
         }
     });

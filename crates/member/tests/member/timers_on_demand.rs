@@ -1,6 +1,6 @@
 //! A member asks for a timer when it has something to do, and only then.
 
-use quorate_member::{RenewalRequest, Timer};
+use quorate_member::{Input, RenewalRequest, Timer};
 use quorate_mvcc::{LeaseId, StreamId};
 
 use super::cluster_harness::{Group, put};
@@ -19,9 +19,9 @@ fn more_renewals_than_one_step_takes_go_on_without_another_input() {
     let mut group = Group::led(1);
     let leases = (1..=2_100).map(LeaseId::from_wire).collect();
     let request = RenewalRequest::Renew { credential: None, leases };
-    group.members[0].handle_renewals(group.now, StreamId(1), request, &group.disks[0]);
+    group.input(0, Input::Renewals { stream: StreamId(1), request });
     while group.members[0].has_pending_work() {
         group.fire(0, Timer::Compaction);
     }
-    assert_eq!(std::iter::from_fn(|| group.members[0].poll_renewal()).count(), 2_100);
+    assert_eq!(group.take_renewals(0).len(), 2_100);
 }

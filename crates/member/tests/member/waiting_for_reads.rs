@@ -15,8 +15,7 @@ fn cold(requests: impl IntoIterator<Item = Request>) -> Group {
         config.store.segment_bytes = 200;
         config.snapshot_every = 1;
     });
-    group.members[0].separate_disk_queues();
-    group.members[0].defer_reads();
+    group.hold_reads(0);
     group.settle();
     group.write(requests);
     group
@@ -24,10 +23,9 @@ fn cold(requests: impl IntoIterator<Item = Request>) -> Group {
 
 /// Carries out the next batch of reads, and returns whose it was.
 fn read(group: &mut Group) -> Option<Reader> {
-    let results = group.members[0].poll_reads()?.execute(&group.disks[0]);
-    let reader = results.reader;
-    group.members[0].handle_reads(group.now, results, &group.disks[0]);
-    group.collect(0);
+    let batch = group.take_read(0)?;
+    let reader = batch.reader;
+    group.read(0, batch);
     Some(reader)
 }
 
@@ -86,11 +84,12 @@ fn nothing_is_read_for_a_position_that_a_watch_has_left() {
 #[test]
 fn nothing_is_read_for_a_request_that_has_timed_out() {
     let mut group = cold([put("a", "1")]);
-    let token = group.ask(0, get("a"));
+    let tokens = Vec::from_iter((0..20).map(|_| group.ask(0, get("a"))));
     group.now.0 += 8 * SECOND;
     group.fire(0, Timer::Housekeeping);
-    assert_eq!(group.answer(token), Err(Error::TimedOut));
-    assert_eq!(read(&mut group), None);
+    assert!(tokens.into_iter().all(|token| group.answer(token) == Err(Error::TimedOut)));
+    // Only the batches that were under way have reached the driver.
+    assert_eq!(std::iter::from_fn(|| read(&mut group)).count(), 16);
 }
 
 #[test]
@@ -118,7 +117,7 @@ fn overwrite(group: &mut Group, key: &'static str) {
 fn an_entry_that_gets_by_without_its_read_is_no_progress_of_the_disk() {
     let mut group = cold([put("a", "1"), put("b", "1")]);
     overwrite(&mut group, "a");
-    while group.members[0].poll_reads().is_some() {}
+    while group.take_read(0).is_some() {}
     assert!(!is_stalled_after(&mut group, 7));
     // The client's time is up, so nobody needs the old value.
     group.fire(0, Timer::Housekeeping);

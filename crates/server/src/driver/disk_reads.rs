@@ -14,8 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_disk::ReadOnlyDisk;
-use quorate_member::{Error, Member, ReadBatch};
+use quorate_member::{Error, Input, Member, ReadBatch};
 use quorate_mvcc::{HistoryPart, HistoryReader, Scan};
 use quorate_vfs::{Disk, DiskError, DiskPath, ReadDisk, ReadOnly};
 use tokio::sync::{mpsc, oneshot};
@@ -31,43 +30,43 @@ const BACKUP_STEP_BYTES: usize = 1 << 20;
 const MAX_CACHE_TIME: Duration = Duration::from_millis(10);
 
 /// Starts the batches of reads.
-#[derive(Clone, Debug)]
-pub(crate) struct ReadThreads {
-    disk: Arc<ReadOnlyDisk>,
+pub(crate) struct ReadThreads<R>(Arc<Shared<R>>);
+
+struct Shared<R> {
+    disk: R,
     member: MemberHandle,
     /// Dropped after `disk`, which keeps the data directory locked.
     _at_work: mpsc::Sender<()>,
 }
 
-impl ReadThreads {
+impl<R: AsRef<dyn Disk> + Send + Sync + 'static> ReadThreads<R> {
     /// The receiver is closed once this is dropped and all reads have ended.
-    pub(crate) fn new(disk: ReadOnlyDisk, member: MemberHandle) -> (Self, mpsc::Receiver<()>) {
+    pub(crate) fn new(disk: R, member: MemberHandle) -> (Self, mpsc::Receiver<()>) {
         let (at_work, ended) = mpsc::channel(1);
-        (ReadThreads { disk: Arc::new(disk), member, _at_work: at_work }, ended)
+        (ReadThreads(Arc::new(Shared { disk, member, _at_work: at_work })), ended)
+    }
+
+    /// The disk for one step of the member.
+    pub(crate) fn for_step(&self) -> ReadOnly<StepDisk<'_>> {
+        ReadOnly(StepDisk { disk: self.0.disk.as_ref(), first_cached_read: OnceCell::new() })
     }
 
     pub(crate) fn begin(&self, batch: ReadBatch) {
-        let threads = self.clone();
+        let shared = Arc::clone(&self.0);
         tokio::spawn(async move {
-            let read = net::spawn_blocking(move || (batch.execute(&*threads.disk), threads));
+            let read = net::spawn_blocking(move || (batch.execute(shared.disk.as_ref()), shared));
             // Either fails only if the server is stopping.
-            if let Ok((results, threads)) = read.await {
-                let _ = threads.member.notify_of_reads(results).await;
+            if let Ok((results, shared)) = read.await {
+                let _ = shared.member.notify(Input::Reads(results)).await;
             }
         });
     }
 }
 
-/// The disk for one step of the member.
+/// Limits the time for which a step asks the page cache.
 pub(crate) struct StepDisk<'a> {
     disk: &'a dyn Disk,
     first_cached_read: OnceCell<Instant>,
-}
-
-impl<'a> StepDisk<'a> {
-    pub(crate) fn of(disk: &'a dyn Disk) -> ReadOnly<StepDisk<'a>> {
-        ReadOnly(StepDisk { disk, first_cached_read: OnceCell::new() })
-    }
 }
 
 impl ReadDisk for StepDisk<'_> {

@@ -43,23 +43,21 @@ impl DiskQueues {
     }
 }
 
-/// Starts the threads. Without a handle for the store, the member has to keep to the log's queue.
-/// The result is that of [`serve`], once both have ended.
+/// Starts the threads. The result is that of [`serve`], once both have ended.
 pub(crate) fn start(
     log_disk: impl Disk + Send + 'static,
-    store_disk: Option<impl Disk + Send + 'static>,
+    store_disk: impl Disk + Send + 'static,
     member: &MemberHandle,
     observers: (Metrics, Faults),
     skips_syncs: bool,
 ) -> io::Result<(DiskQueues, JoinHandle<Option<DiskError>>)> {
     let (log, log_batches) = mpsc::unbounded_channel();
     let (store, store_batches) = mpsc::unbounded_channel();
-    let serving_store = store_disk
-        .map(|disk| serve(disk, store_batches, member.clone(), observers.clone(), skips_syncs));
-    let store_thread =
-        serving_store.map(|serving| net::spawn("store-disk", serving)).transpose()?;
-    let store_ended = async {
-        store_thread?.ended().await.expect("the thread of the store's queue does not panic")
+    let serving_store =
+        serve(store_disk, store_batches, member.clone(), observers.clone(), skips_syncs);
+    let mut store_thread = net::spawn("store-disk", serving_store)?;
+    let store_ended = async move {
+        store_thread.ended().await.expect("the thread of the store's queue does not panic")
     };
     let serving_log = serve(log_disk, log_batches, member.clone(), observers, skips_syncs);
     let threads = net::spawn("disk", async {

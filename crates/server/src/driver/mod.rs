@@ -19,8 +19,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_member::{
-    Error, HaltReason, Input, Member, Output, ReadResults, Reader, RenewalRequest, RequestToken,
-    Response, StreamRequest, Time, Timer,
+    Error, HaltReason, Input, Member, Output, Reader, RenewalRequest, RequestToken, Response,
+    StreamRequest, Timer,
 };
 use quorate_mvcc::StreamId;
 use quorate_vfs::Disk;
@@ -28,7 +28,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use self::compaction_waiters::CompactionWaiters;
-use self::disk_reads::{ClientStep, ReadThreads, StepDisk};
+use self::disk_reads::{ClientStep, ReadThreads};
 use self::disk_thread::{DiskBatch, DiskQueues};
 use self::event_logger::EventLogger;
 use self::membership::MembershipTracker;
@@ -50,10 +50,7 @@ const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
 /// A member with everything that it needs to run.
 pub(crate) struct Driver<R> {
     pub(crate) member: Member,
-    /// A second handle on the disk, through which the member reads while the disk's threads write.
-    pub(crate) reader: R,
-    /// `None` if the member waits for its reads.
-    pub(crate) read_threads: Option<ReadThreads>,
+    pub(crate) reads: ReadThreads<R>,
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) links: Links,
@@ -112,8 +109,9 @@ impl Turn {
         match self {
             Turn::Timer(_) => "a timer",
             Turn::InboxMessage(InboxMessage::Event(Event::Input(Input::Peer(_)))) => "a peer",
-            Turn::InboxMessage(InboxMessage::Event(Event::Input(Input::Disk { .. }))) => "the disk",
-            Turn::InboxMessage(InboxMessage::Event(Event::Reads(_))) => "the disk",
+            Turn::InboxMessage(InboxMessage::Event(Event::Input(
+                Input::Disk { .. } | Input::Reads(_),
+            ))) => "the disk",
             Turn::InboxMessage(_) | Turn::Requests => "a client",
         }
     }
@@ -137,7 +135,7 @@ impl WaitingClients {
     }
 }
 
-impl<R: AsRef<dyn Disk>> Driver<R> {
+impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
     /// Runs the member until `stop` is set or its sender is gone, or until the member halts.
     /// Waiting clients then learn that the server has stopped.
     pub(crate) async fn run(
@@ -249,27 +247,13 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
 
     fn handle_event(&mut self, event: Event) -> Result<(), HaltReason> {
         match event {
-            Event::Input(input) => {
-                if let Input::Watch { stream, request: StreamRequest::Close } = &input {
-                    self.streams.remove(stream);
-                }
-                return self.step(input);
-            }
-            Event::Reads(results) => return self.handle_reads(results),
+            Event::Input(input) => return self.handle_input(input),
             Event::Opened(stream, sender, reply_to) => {
                 let thread = self.outbox.index_of(&reply_to);
                 self.streams.insert(stream, (sender, thread));
             }
             Event::RenewalsOpened(stream, sender) => {
                 self.waiting.renewals.insert(stream, sender);
-            }
-            Event::Renewals(stream, request) => {
-                if request == RenewalRequest::Close {
-                    self.waiting.renewals.remove(&stream);
-                }
-                return self.step_with(|member, now, disk| {
-                    member.handle_renewals(now, stream, request, disk)
-                });
             }
             Event::Status(answer) => {
                 // The receiver may be gone.
@@ -284,45 +268,48 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             }
             // A step that waits for the disk leaves its place in the queue to other lists.
             Event::ContinueScan(scan, _place, answer) => {
-                self.begin_client_step(ClientStep::List(scan, answer));
+                return self.begin_client_step(ClientStep::List(scan, answer));
             }
             Event::BeginBackup(token, answer) => {
                 let _ = answer.send(self.member.begin_backup(token.as_deref()));
             }
             Event::ReadHistory(history, answer) => {
-                self.begin_client_step(ClientStep::Backup(history, answer));
+                return self.begin_client_step(ClientStep::Backup(history, answer));
             }
         }
         Ok(())
     }
 
-    fn begin_client_step(&mut self, step: ClientStep) {
+    fn handle_input(&mut self, input: Input) -> Result<(), HaltReason> {
+        match &input {
+            Input::Watch { stream, request: StreamRequest::Close } => {
+                self.streams.remove(stream);
+            }
+            Input::Renewals { stream, request: RenewalRequest::Close } => {
+                self.waiting.renewals.remove(stream);
+            }
+            Input::Reads(results) => {
+                if let Reader::Driver(number) = results.reader
+                    && let Some(waiting) = self.waiting.for_reads.remove(&number)
+                {
+                    self.step(input)?;
+                    return self.take_client_step(number, waiting);
+                }
+            }
+            _ => {}
+        }
+        self.step(input)
+    }
+
+    fn begin_client_step(&mut self, step: ClientStep) -> Result<(), HaltReason> {
         self.waiting.last += 1;
-        self.take_client_step(self.waiting.last, step);
+        self.take_client_step(self.waiting.last, step)
     }
 
-    fn take_client_step(&mut self, number: u64, step: ClientStep) {
-        let disk = StepDisk::of(self.reader.as_ref());
-        let waiting = step.take(number, &mut self.member, &disk);
+    fn take_client_step(&mut self, number: u64, step: ClientStep) -> Result<(), HaltReason> {
+        let waiting = step.take(number, &mut self.member, &self.reads.for_step());
         self.waiting.for_reads.extend(waiting.map(|step| (number, step)));
-        self.begin_reads();
-    }
-
-    fn handle_reads(&mut self, results: ReadResults) -> Result<(), HaltReason> {
-        let reader = results.reader;
-        self.step_with(|member, now, disk| member.handle_reads(now, results, disk))?;
-        if let Reader::Driver(number) = reader
-            && let Some(step) = self.waiting.for_reads.remove(&number)
-        {
-            self.take_client_step(number, step);
-        }
-        Ok(())
-    }
-
-    fn begin_reads(&mut self) {
-        while let Some(batch) = self.member.poll_reads() {
-            self.read_threads.as_ref().expect("reads are deferred for threads").begin(batch);
-        }
+        self.perform_outputs()
     }
 
     /// Hands waiting requests to the member, until their work reaches the limit for one step.
@@ -362,16 +349,9 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
     }
 
     fn step(&mut self, input: Input) -> Result<(), HaltReason> {
-        self.step_with(|member, now, disk| member.handle(now, input, disk))
-    }
-
-    fn step_with(
-        &mut self,
-        step: impl FnOnce(&mut Member, Time, &dyn Disk),
-    ) -> Result<(), HaltReason> {
         let was_caught_up = self.member.is_caught_up();
-        let disk = StepDisk::of(self.reader.as_ref());
-        step(&mut self.member, self.clock.now(), &disk);
+        let disk = self.reads.for_step();
+        self.member.handle(self.clock.now(), input, &disk);
         if !was_caught_up && self.member.is_caught_up() {
             // The member is ready only once its maintenance timer has published its name and URLs.
             self.member.handle(self.clock.now(), Input::Timer(Timer::Upkeep), &disk);
@@ -413,20 +393,20 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                         self.outbox.add(*thread, Delivery::Watch(sender.connection, task));
                     }
                 }
-                Output::SetTimer(timer) => self.timers.set(timer, Instant::now()),
-                Output::Disk { batch, operations } => {
-                    self.disk.send(self.member.queue_of(batch), DiskBatch { batch, operations });
+                Output::Renewal { stream, result } => {
+                    if let Some(client) = self.waiting.renewals.get(&stream) {
+                        // The client may be gone.
+                        let _ = client.send(result);
+                    }
                 }
+                Output::SetTimer(timer) => self.timers.set(timer, Instant::now()),
+                Output::Disk { queue, batch, operations } => {
+                    self.disk.send(queue, DiskBatch { batch, operations });
+                }
+                Output::Reads(batch) => self.reads.begin(batch),
                 Output::Halt(reason) => return Err(reason),
             }
         }
-        while let Some((stream, answer)) = self.member.poll_renewal() {
-            if let Some(client) = self.waiting.renewals.get(&stream) {
-                // The client may be gone.
-                let _ = client.send(answer);
-            }
-        }
-        self.begin_reads();
         Ok(())
     }
 }

@@ -6,8 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use quorate_member::{
-    BackupStart, Config, Error, Input, Privilege, ReadResults, RenewalRequest, RenewalResponse,
-    Request, Response, StreamRequest,
+    BackupStart, Config, Error, Input, Privilege, RenewalResponse, Request, Response, StreamRequest,
 };
 use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamId};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
@@ -63,14 +62,10 @@ pub(crate) enum Refusal {
 pub(crate) enum Event {
     /// An input for the member.
     Input(Input),
-    /// Reads of the disk are done.
-    Reads(ReadResults),
     /// A client opens a stream of watches.
     Opened(StreamId, WatchSender, DeliverySender),
     /// A client opens a stream of renewals.
     RenewalsOpened(StreamId, RenewalSender),
-    /// A request on such a stream.
-    Renewals(StreamId, RenewalRequest),
     /// A caller asks for the member's state.
     Status(oneshot::Sender<MemberStatus>),
     /// Checks that the token is valid, and that its user has the privilege.
@@ -284,11 +279,6 @@ impl MemberHandle {
 
     pub(super) fn response_timeout(&self) -> Duration {
         self.response_timeout
-    }
-
-    /// Sends the results of reads to the member.
-    pub(crate) async fn notify_of_reads(&self, results: ReadResults) -> Result<(), MemberStopped> {
-        self.send_event(Event::Reads(results)).await
     }
 
     /// The member's current state.

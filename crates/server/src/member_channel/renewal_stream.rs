@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_member::{Error, RenewalRequest, RenewalResponse};
+use quorate_member::{Error, Input, RenewalRequest, RenewalResponse};
 use quorate_mvcc::{LeaseId, StreamId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -55,7 +55,7 @@ impl RenewalStream {
             self.waiting_since = Instant::now();
         }
         self.unanswered += leases.len();
-        let event = Event::Renewals(self.id, RenewalRequest::Renew { credential, leases });
+        let event = self.event(RenewalRequest::Renew { credential, leases });
         self.member.send_event(event).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
@@ -65,7 +65,7 @@ impl RenewalStream {
         credential: Option<String>,
         leases: Vec<LeaseId>,
     ) -> Result<(), Refusal> {
-        let event = Event::Renewals(self.id, RenewalRequest::Extend { credential, leases });
+        let event = self.event(RenewalRequest::Extend { credential, leases });
         self.member.send_event(event).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
@@ -79,12 +79,16 @@ impl RenewalStream {
         self.waiting_since = Instant::now();
         answer.map_err(Refusal::Member)
     }
+
+    fn event(&self, request: RenewalRequest) -> Event {
+        Event::Input(Input::Renewals { stream: self.id, request })
+    }
 }
 
 impl Drop for RenewalStream {
     fn drop(&mut self) {
         let member = self.member.clone();
-        let close = Event::Renewals(self.id, RenewalRequest::Close);
+        let close = self.event(RenewalRequest::Close);
         // A member that has ended needs no notice.
         tokio::spawn(async move { member.send_event(close).await });
     }

@@ -5,7 +5,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_disk::FsDisk;
 use quorate_member::layout::Layout;
 use quorate_member::{Config, Member, Recovery};
 use quorate_vfs::Disk;
@@ -47,15 +46,15 @@ const MAX_MANIFEST_BYTES: usize = 64 << 20;
 /// A stream that needs a leader ends after this many election timeouts without one.
 const MAX_LEADERLESS_ELECTION_TIMEOUTS: u32 = 3;
 
-/// Recovers the member and starts everything around it. `files` is another handle of `disk`, if that
-/// is a real one. A caller's own disk has no such handle, and so one queue, and reads that wait.
+/// Recovers the member and starts everything around it. `disk`, `store_disk` and `reader` are
+/// handles of the same disk, for the log's queue, the store's queue and reads.
 pub(super) async fn assemble(
     settings: &Settings,
     identity: &Identity,
     listeners: Listeners,
     mut disk: impl Disk + Send + 'static,
-    reader: impl AsRef<dyn Disk> + Send + 'static,
-    files: Option<FsDisk>,
+    store_disk: impl Disk + Send + 'static,
+    reader: impl AsRef<dyn Disk> + Send + Sync + 'static,
 ) -> Result<Server, StartError> {
     let options = &settings.options;
     settings.warnings().for_each(|warning| tracing::warn!("{warning}"));
@@ -76,21 +75,15 @@ pub(super) async fn assemble(
 
     let (metrics, faults) = (Metrics::default(), Faults::none());
     let (stop, stopping) = watch::channel(false);
-    let shared_reader = files.as_ref().map(FsDisk::reader).transpose()?;
-    let (read_threads, reads) =
-        shared_reader.map(|reader| ReadThreads::new(reader, handle.clone())).unzip();
-    if files.is_some() {
-        member.separate_disk_queues();
-        member.defer_reads();
-    }
+    let (read_threads, reads) = ReadThreads::new(reader, handle.clone());
     let observers = (metrics.clone(), faults.clone());
     let (batches, disk) =
-        disk_thread::start(disk, files, &handle, observers, settings.unsafe_no_fsync)?;
+        disk_thread::start(disk, store_disk, &handle, observers, settings.unsafe_no_fsync)?;
     let thread = Spawner::start("member")?;
     let names = MemberRegistry::new(options.heard_peer_urls());
     let startup = Startup { settings, identity, config, handle, names, metrics, faults, thread };
     let about = startup.about(&member, recovery, &listeners);
-    let driver = startup.driver(member, (reader, read_threads), clock, batches, &listeners);
+    let driver = startup.driver(member, read_threads, clock, batches, &listeners);
     let services = startup.services(&driver.logger, signer);
     let ready = driver.logger.ready.subscribe();
     let driver = startup.thread.spawn(driver.run(inbox, stopping.clone()));
@@ -169,7 +162,7 @@ impl Startup<'_> {
     fn driver<R>(
         &self,
         mut member: Member,
-        (reader, read_threads): (R, Option<ReadThreads>),
+        reads: ReadThreads<R>,
         clock: Clock,
         disk: DiskQueues,
         listeners: &Listeners,
@@ -189,8 +182,7 @@ impl Startup<'_> {
         membership.update(&mut member, &mut links);
         Driver {
             member,
-            reader,
-            read_threads,
+            reads,
             clock,
             timers: Timers::new(timing, settings.options.limits.watch_progress),
             links,

@@ -46,7 +46,7 @@ pub(crate) fn impossible(reason: String) -> Error {
 
 impl Store for Schedule {
     const SUBJECT: &'static str = "sim";
-    const FORMATS: RangeInclusive<u32> = schedule::OLDEST_FORMAT..=schedule::FORMAT;
+    const FORMATS: RangeInclusive<u32> = schedule::Format::KNOWN;
     const STEER_COMMAND: Option<&'static str> = Some("steer");
 
     fn origin(&self) -> (&str, Seed) {
@@ -113,12 +113,9 @@ impl Describe for Schedule {
 /// The entries of a schedule, whose clients send what they do in a run with these interventions.
 pub(crate) fn describe(schedule: &Schedule, interventions: &[Intervention]) -> Vec<String> {
     let drills = schedule.component_drills();
-    if drills.fail() {
+    if let Some(component) = drills.component_name().filter(|_| drills.fail()) {
         let steps = if drills.shrinks { "only the steps that it needs" } else { "all its steps" };
-        return vec![format!(
-            "a drill of the component '{}', with {steps}",
-            drills.component_name()
-        )];
+        return vec![format!("a drill of the component '{component}', with {steps}")];
     }
     let mut first = format!("{}, heal at {}", settings(&schedule.cluster), schedule.phases.heal_at);
     if !schedule.phases.absent.is_empty() {

@@ -16,12 +16,12 @@ use quorate_member_drills::COMPONENTS;
 /// The drills of one run.
 #[derive(Clone, Copy, Debug)]
 pub struct Drills {
-    /// Chooses the component. They take turns, so that a short campaign has them all.
-    pub(crate) turn: u64,
+    /// `None` if the run has no such drills.
+    component: Option<&'static Component>,
     /// Draws the steps.
     pub(crate) seed: u64,
     /// How many drills there are.
-    pub count: u32,
+    count: u32,
     /// Whether a drill that fails is cut down to the steps that its failure needs.
     pub(crate) shrinks: bool,
 }
@@ -42,19 +42,42 @@ pub(crate) struct FailedDrill {
     notes: Vec<Note>,
 }
 
+/// The names of the components.
+pub fn component_names() -> impl Iterator<Item = &'static str> {
+    COMPONENTS.iter().map(|component| component.name)
+}
+
+pub(crate) fn component_of_turn(turn: u64) -> &'static str {
+    COMPONENTS[(turn % COMPONENTS.len() as u64) as usize].name
+}
+
+pub(crate) fn check_component(name: &str) -> Result<(), String> {
+    if component_names().any(|known| known == name) {
+        return Ok(());
+    }
+    let known = Vec::from_iter(component_names()).join(", ");
+    Err(format!("there is no component '{name}': name one of {known}"))
+}
+
 impl Drills {
+    pub(crate) fn new(component: Option<&str>, seed: u64, count: u32, shrinks: bool) -> Drills {
+        let component = COMPONENTS.iter().find(|it| count > 0 && Some(it.name) == component);
+        Drills { component, seed, count, shrinks }
+    }
+
     /// Runs the drills, up to the first that fails.
     pub(crate) fn run(self) -> Drilled {
         let mut drilled = Drilled::default();
+        let Some(component) = self.component else { return drilled };
         for number in 0..self.count {
             let mut drill = Drill::new(self.seed, number);
-            let failure = self.component().judge(&mut drill);
+            let failure = component.judge(&mut drill);
             drilled.digests.push(drill.digest());
             for (mark, count) in drill.marks() {
                 *drilled.marks.entry(mark).or_default() += count;
             }
             if let Some(failure) = failure {
-                drilled.failed = Some(self.explain(&drill, failure));
+                drilled.failed = Some(self.explain(component, &drill, failure));
                 break;
             }
         }
@@ -68,20 +91,20 @@ impl Drills {
 
     /// Whether this is a failure of these drills, and not of the cluster.
     pub(crate) fn have_caused(self, failure: &Failure) -> bool {
-        failure.statement == self.component().statement
+        self.component.is_some_and(|component| failure.statement == component.statement)
     }
 
-    /// The name of the component that the drills are of.
-    pub fn component_name(self) -> &'static str {
-        self.component().name
+    /// The name of the component that the drills are of, if there are any.
+    pub fn component_name(self) -> Option<&'static str> {
+        self.component.map(|component| component.name)
     }
 
-    fn component(self) -> &'static Component {
-        &COMPONENTS[(self.turn % COMPONENTS.len() as u64) as usize]
-    }
-
-    fn explain(self, drill: &Drill, failure: quorate_drill_kit::Failure) -> FailedDrill {
-        let component = self.component();
+    fn explain(
+        self,
+        component: &Component,
+        drill: &Drill,
+        failure: quorate_drill_kit::Failure,
+    ) -> FailedDrill {
         let steps = match self.shrinks {
             true => component.needed_steps(drill, &failure),
             false => drill.steps_taken(),

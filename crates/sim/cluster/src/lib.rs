@@ -21,7 +21,9 @@ mod shrink;
 mod steered_adapter;
 mod time_bounds;
 
+pub use component_drills::component_names;
 pub use nodes::held_states::{PAIR_PREFIX, pairs};
-pub use nodes::member_settings::{MAX_REQUEST_BYTES, store_segment_bytes};
+pub use nodes::member_settings::MAX_REQUEST_BYTES;
 pub use nodes::state_features::feature_pairs;
 pub use nodes::{ClientCounts, Connection, Frame, Message};
+pub use schedule::store_segment_bytes;

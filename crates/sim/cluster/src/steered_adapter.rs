@@ -34,7 +34,7 @@ impl Store for Steered {
         self.plan.origin()
     }
 
-    /// Without interventions it is the file of a schedule, which earlier releases read too.
+    /// Without interventions it is the file of a schedule.
     #[inline]
     fn to_text(&self, expected: &Expected) -> String {
         match self.interventions.is_empty() {

@@ -10,6 +10,7 @@ mod holds;
 mod random_cluster_settings;
 mod run_length;
 mod unusual_keys_and_leases;
+mod variations;
 
 mod at_rest;
 mod auth;
@@ -30,8 +31,8 @@ use crate::engine::{
 };
 use crate::scenario::{Choices, LimitsSpec, Quantity, Scenario, Spec, Within};
 use crate::schedule::{
-    ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
-    SnapshotPlan, seed_of_scenario,
+    Aftermath, ClockPlan, ClusterPlan, DiskDelays, Format, LeasePlan, LimitsPlan, OperatorAction,
+    Phases, Schedule, SnapshotPlan, seed_of_scenario,
 };
 
 const MAX_PRIORITY: u64 = 3;
@@ -66,10 +67,11 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     zone::spread(spec, draw, nodes, &mut faults);
     let clock = |node: NodeConfig| ClockPlan { offset: node.clock_offset, drift: node.clock_drift };
     let mut schedule = Schedule {
-        format: FORMAT,
+        format: Format::PRESENT,
         scenario: scenario.name().to_owned(),
         seed,
         noise_seed: nemesis.noise_seed(),
+        component: None,
         phases: Phases {
             heal_at: spec.phases.fault_time,
             live_within: spec.phases.live_within,
@@ -86,6 +88,10 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         floors: spec.floors.clone(),
         network: nemesis.network(),
         disk: nemesis.disk(),
+        disk_delays: DiskDelays::default(),
+        steps: None,
+        aftermath: Aftermath::default(),
+        tunings: Vec::new(),
         clocks: (0..nodes).map(|member| clock(nemesis.machine(NodeId(member)))).collect(),
         clients: kv::draw(spec, draw, &churn, clients),
         watchers: watches::draw(spec, draw, nodes),
@@ -110,6 +116,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     add_last_death(nemesis, &mut schedule);
     schedule.phases.at_rest = at_rest::draw(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
+    variations::draw(spec, draw, &mut schedule);
     extend_budget_for_catch_up::allow_for(&mut schedule);
     schedule
 }

@@ -443,3 +443,55 @@ fn the_table_of_holds_has_the_states_of_a_member_in_their_order() {
     let states = crate::schedule::holds::STATES.map(|(state, ..)| state);
     assert_eq!(states, quorate_member::Member::TRANSIENT_STATES);
 }
+
+/// The first hundred schedules of a scenario with these tables.
+fn with_tables(tables: &str) -> Vec<Schedule> {
+    let scenario = Scenario::read("s.toml", &format!("about = 'a'\n{tables}")).unwrap();
+    (0..100).map(|seed| generate(&scenario, Seed(seed))).collect()
+}
+
+#[test]
+fn disks_and_work_are_delayed_and_a_disk_hangs_only_with_their_tables() {
+    let troubles = |tables| {
+        let all = with_tables(tables);
+        let shares = |it: &Schedule| {
+            let delays = it.disk_delays;
+            delays.log.share + delays.store.share + delays.reads.share
+        };
+        [
+            all.iter().any(|it| shares(it) > 0),
+            all.iter().flat_map(|it| &it.tunings).any(|it| it.background_delay.is_some()),
+            all.iter().any(|it| it.aftermath.hung_disk.is_some()),
+        ]
+    };
+    assert_eq!(troubles(""), [false; 3]);
+    assert_eq!(troubles("[delays]"), [true, true, false]);
+    assert_eq!(troubles("[hung_disk]"), [false, false, true]);
+}
+
+#[test]
+fn each_shipped_scenario_delays_disks_and_lets_one_hang() {
+    for scenario in Scenario::shipped() {
+        let spec = scenario.spec();
+        assert!(spec.delays.is_some() && spec.hung_disk.is_some(), "{}", scenario.name());
+    }
+}
+
+#[test]
+fn a_scenario_sets_the_steps_the_tunings_and_the_component() {
+    let tables = "steps = { share = '100%', limit = 7 }\ntuning = { share = '0%', uncached_stores = '0%' }\n\
+                  phases = { drills = 1, component = 'wal' }";
+    for schedule in with_tables(tables) {
+        assert_eq!(schedule.steps.map(|steps| steps.limit), Some(7));
+        assert_eq!((schedule.tunings.len(), schedule.component.as_deref()), (0, Some("wal")));
+    }
+}
+
+#[test]
+fn members_differ_and_their_queues_are_short_only_in_schedules_with_limits() {
+    let tunings =
+        |tables| Vec::from_iter(with_tables(tables).into_iter().flat_map(|it| it.tunings));
+    assert!(tunings("").windows(2).any(|pair| pair[0] != pair[1]));
+    assert!(tunings("").iter().all(|it| it.max_waiting_requests.is_none()));
+    assert!(tunings("[limits]").iter().any(|it| it.max_waiting_requests.is_some()));
+}

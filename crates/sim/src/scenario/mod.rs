@@ -7,6 +7,7 @@
 mod table_macro;
 mod toml_tables;
 mod validation;
+mod variations;
 
 mod auth;
 mod kv;

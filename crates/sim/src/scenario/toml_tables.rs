@@ -11,6 +11,7 @@ use super::leases::HoldersSpec;
 use super::locks::LockersSpec;
 use super::membership::{FalseAlarmsSpec, MembershipSpec, TransfersSpec};
 use super::table_macro::{ms, table};
+use super::variations::{DelaysSpec, HungDiskSpec, StepsSpec, TuningSpec};
 use super::watches::WatchersSpec;
 use crate::engine::nemesis::{
     ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
@@ -61,6 +62,13 @@ pub(crate) struct Spec {
     /// How wrong the members' clocks are between faults.
     #[serde(default)]
     pub(crate) clocks: ClocksSpec,
+    /// Limits the work that a member does in one step. A small store then splits its work into many
+    /// steps, as a large one does in a real cluster.
+    #[serde(default)]
+    pub(crate) steps: StepsSpec,
+    /// Varies the members' buffers, caches and queues, so that any of them may fill first.
+    #[serde(default)]
+    pub(crate) tuning: TuningSpec,
     /// Adds an operator who changes the cluster's membership. New members come from
     /// `cluster.spares`.
     pub(crate) membership: Option<MembershipSpec>,
@@ -90,11 +98,17 @@ pub(crate) struct Spec {
     pub(crate) quota: Option<QuotaSpec>,
     /// The faults to inject, with one table for each kind. A kind without a table never occurs.
     ///
-    /// A member whose disk fails stops, and is restarted 100 ms later. In six runs of ten, bit
-    /// rot and misdirected writes are injected only if
+    /// A member whose disk fails stops, and is restarted 100 ms later. Outside the runs of
+    /// `phases.unlimited_damage`, bit rot and misdirected writes are injected only if
     /// [the other members can repair the damage](../internals/simulator.md#the-fault-model).
     #[serde(default)]
     pub(crate) faults: FaultsSpec,
+    /// Delays [the parts of each member's disk](../internals/simulator.md#slow-disks), and its
+    /// background work, while faults are injected.
+    pub(crate) delays: Option<DelaysSpec>,
+    /// Lets one member's disk hang when the other faults end, if the others are a quorum. They have
+    /// to recover beside it.
+    pub(crate) hung_disk: Option<HungDiskSpec>,
     /// Makes some faults wait for a trigger point, and injects them into the member that reaches
     /// it. Use it to hit windows that are too short for random timing.
     pub(crate) triggers: Option<TriggersSpec>,
@@ -387,11 +401,27 @@ table! {
         /// and at most how many drills of recovery. Drills reach states that a whole cluster rarely
         /// does.
         drills: u32 = 0,
+        /// The component that the drills are of, such as `"wal"`. If left out, the components take
+        /// turns from seed to seed.
+        component: Option<String> = None,
         /// The share of runs in which some members stay down or half connected at first after the
         /// faults, so that a quorum has to recover without them.
         ///
         /// Default: `"25%"`.
         absent: Ppm = Ppm(250_000) => "single",
+        /// The share of `absent` members that are half connected, and not down.
+        ///
+        /// Default: `"60%"`.
+        half_connected: Ppm = Ppm(600_000) => "single",
+        /// The share of runs in which faults may damage the disks of any number of members.
+        ///
+        /// Default: `"40%"`.
+        unlimited_damage: Ppm = Ppm(400_000) => "single",
+        /// The share of runs in which removed members stop, as servers do. In the others they keep
+        /// sending.
+        ///
+        /// Default: `"50%"`.
+        removed_members_stop: Ppm = Ppm(500_000) => "single",
         /// The share of runs in which the cluster has to come to rest while no client writes. This
         /// finds a stuck member that the next write would have freed.
         ///

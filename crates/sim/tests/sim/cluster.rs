@@ -18,9 +18,9 @@ use quorate_sim::engine::{
     DiskConfig, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, WorldTime,
 };
 use quorate_sim::schedule::{
-    Action, ClientPlan, ClusterPlan, Ending, Floors, Key, Lease, LeaseAction, LeasePlan,
-    LimitsPlan, LockerPlan, OperatorPlan, Phases, PlannedOperation, Schedule, SnapshotPlan, Turn,
-    Value, Wants, WatcherPlan,
+    Action, Aftermath, ClientPlan, ClusterPlan, DiskDelays, Ending, Floors, Format, Key, Lease,
+    LeaseAction, LeasePlan, LimitsPlan, LockerPlan, OperatorPlan, Phases, PlannedOperation,
+    Schedule, SnapshotPlan, Turn, Value, Wants, WatcherPlan,
 };
 
 /// Three members, two clients that write and read in turns, two seconds, no faults.
@@ -43,7 +43,8 @@ fn quiet() -> Schedule {
         ClientPlan { user: None, operations: (0..300).map(operation).collect() }
     };
     Schedule {
-        format: 2,
+        format: Format::PRESENT,
+        component: None,
         scenario: "quiet".to_owned(),
         seed: Seed(1),
         noise_seed: Seed(1),
@@ -80,6 +81,10 @@ fn quiet() -> Schedule {
         floors: Floors { commits: 50, elections: 1, operations: 100, operations_after_heal: 1 },
         network: NetworkConfig::default(),
         disk: DiskConfig::default(),
+        disk_delays: DiskDelays::default(),
+        steps: None,
+        aftermath: Aftermath::default(),
+        tunings: Vec::new(),
         clocks: Vec::new(),
         clients: vec![client(1), client(2)],
         watchers: Vec::new(),
@@ -380,6 +385,8 @@ fn a_lease_that_a_small_clock_jump_shortens_is_counted_and_not_reported() {
     let mut operations = vec![planned(1_000, LeaseAction::Grant(Lease(1), 2))];
     operations.extend((0..30).map(|_| planned(100, LeaseAction::TimeToLive(Lease(1)))));
     schedule.clients.push(ClientPlan { user: None, operations });
+    // The run has to outlast the lease.
+    schedule.phases.heal_at = Nanos::from_secs(4);
     let mark = "exception:LeaseShortenedByClock";
     assert!(!lived(schedule.clone()).marks.contains_key(mark));
     let by = quorate_sim::engine::SignedNanos::from_millis(100);

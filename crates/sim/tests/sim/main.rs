@@ -4,6 +4,7 @@
 mod campaign;
 mod cluster;
 mod failure_files;
+mod formats;
 mod repro;
 mod shrink;
 mod steering;

@@ -41,9 +41,9 @@ fn another_format_a_wrong_field_and_a_missing_file_are_refused_with_a_remedy() {
         "r.toml:3:10: format 7 is not known to this version, which reads 1; replay it with the \
          version that wrote it"
     );
-    let inner = error("[schedule]\nformat = 8", "[schedule]\nformat = 9");
+    let inner = error("[schedule]\nformat = 9", "[schedule]\nformat = 10");
     assert!(
-        inner.contains(": format 9 is not known to this version, which reads 1 to 8"),
+        inner.contains(": format 10 is not known to this version, which reads 1 to 9"),
         "{inner}"
     );
     let misspelt = error("heal_at_ns", "heal_at");

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use quorate_drill_kit::verdict::{breach, failed, require, same};
 use quorate_drill_kit::{Checked, Drill};
 use quorate_member::{
-    Error, Input, Output, RenewalRequest, RenewalResponse, Request, RequestToken, StreamRequest,
+    DiskQueue, Error, Input, Output, RenewalRequest, RenewalResponse, Request, RequestToken,
+    StreamRequest,
 };
 use quorate_mvcc::{EventKind, LeaseId, PutRequest, Revision, StreamId, WatchNews, WatchRequest};
 use quorate_oracle::etcd_model::ROOT;
@@ -55,6 +56,8 @@ struct Run {
     /// The renewals that wait for room in the stream, and those that the member has.
     unsent: VecDeque<LeaseId>,
     unanswered: VecDeque<Sent>,
+    /// The answers that the client has not read yet.
+    answers: VecDeque<(StreamId, Result<RenewalResponse, Error>)>,
     revision: Revision,
     /// The most that a member had applied when it restarted.
     applied_at_restart: LogIndex,
@@ -136,6 +139,7 @@ impl Run {
             leases: BTreeMap::new(),
             unsent: VecDeque::new(),
             unanswered: VecDeque::new(),
+            answers: VecDeque::new(),
             revision: Revision::INITIAL,
             applied_at_restart: LogIndex::ZERO,
             writes: BTreeMap::new(),
@@ -171,7 +175,7 @@ impl Run {
         for request in login.into_iter().chain([StreamRequest::Room(1 << 40)]).chain(creates) {
             self.cluster.input(self.node, Input::Watch { stream: WATCHES, request });
         }
-        self.read_watches();
+        self.read_streams();
         same("watches-created", self.watches_created, self.leases.len())
     }
 
@@ -263,11 +267,9 @@ impl Run {
             }
         }
         self.sync_disks();
-        self.read_watches();
+        self.read_streams();
         self.read_writes()?;
-        while let Some((stream, answer)) =
-            self.cluster.with_member(self.node, |member, _| member.poll_renewal())
-        {
+        while let Some((stream, answer)) = self.answers.pop_front() {
             same("renewal-on-other-stream", stream, self.stream)?;
             self.check_answer(answer)?;
         }
@@ -283,10 +285,11 @@ impl Run {
                 Trouble::SlowLeader(sync) if node == 0 => sync,
                 _ => 0,
             };
-            if sync == 0 {
-                self.cluster.complete_batch(node);
-            } else if is_slow_sync_due {
-                self.cluster.complete_batch(node);
+            if sync == 0 || is_slow_sync_due {
+                self.cluster.complete_queue(node, DiskQueue::Log);
+                self.cluster.complete_queue(node, DiskQueue::Store);
+            }
+            if sync > 0 && is_slow_sync_due {
                 self.next_sync = self.cluster.now + sync;
             }
         }
@@ -310,11 +313,7 @@ impl Run {
     }
 
     fn send(&mut self, request: RenewalRequest) {
-        let now = quorate_member::Time(self.cluster.now);
-        let stream = self.stream;
-        self.cluster.with_member(self.node, |member, disk| {
-            member.handle_renewals(now, stream, request, disk)
-        });
+        self.cluster.input(self.node, Input::Renewals { stream: self.stream, request });
     }
 
     fn reconnect(&mut self) {
@@ -322,11 +321,20 @@ impl Run {
         self.stream.0 += 1;
         self.unsent.clear();
         self.unanswered.clear();
+        self.read_streams();
+        self.answers.clear();
     }
 
-    fn read_watches(&mut self) {
+    fn read_streams(&mut self) {
         for output in self.cluster.records.drain(..).flat_map(|record| record.outputs) {
-            let Output::Watch { result: Ok(response), .. } = output else { continue };
+            let response = match output {
+                Output::Watch { result: Ok(response), .. } => response,
+                Output::Renewal { stream, result } => {
+                    self.answers.push_back((stream, result));
+                    continue;
+                }
+                _ => continue,
+            };
             match response.response.news {
                 WatchNews::Created => self.watches_created += 1,
                 WatchNews::Events { events, .. } => {
@@ -424,7 +432,7 @@ impl Run {
             return Ok(());
         }
         self.cluster.advance(RENEWAL_INTERVAL);
-        self.read_watches();
+        self.read_streams();
         self.deleted_keys.sort();
         require(self.deleted_keys.iter().eq(&keys), "watched-deletes", || {
             format!("{} watches tell of {} deletes", keys.len(), self.deleted_keys.len())

@@ -270,8 +270,7 @@ impl Judged for JudgedCluster {
             let faults = &*faults;
             nodes.clone().filter(move |node| !faults.contains(&(*node, fault)))
         };
-        if let Some(node) = free(Fault::HeldDisk).find(|node| cluster.nodes[*node].batch.is_some())
-        {
+        if let Some(node) = free(Fault::HeldDisk).find(|node| cluster.nodes[*node].is_writing()) {
             cluster.complete_batch(node);
             return true;
         }

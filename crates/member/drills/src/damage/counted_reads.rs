@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_drill_kit::{Checked, RecordingDisk};
-use quorate_member::{Input, Time, Timer};
+use quorate_member::{Input, Timer};
 use quorate_vfs::DiskPath;
 
 use super::monitored_cluster::MonitoredCluster;
@@ -14,14 +14,10 @@ pub(super) type Reads = BTreeMap<DiskPath, u32>;
 
 /// Runs a member's upkeep now, adds its reads to `reads`, and settles.
 pub(super) fn upkeep(run: &mut MonitoredCluster<'_>, node: usize, reads: &mut Reads) -> Checked {
-    let at = run.cluster.now;
-    run.cluster.with_member(node, |member, disk| {
-        let disk = RecordingDisk::copy_of(disk);
-        let ((), log) =
-            disk.log_reads(|| member.handle(Time(at), Input::Timer(Timer::Upkeep), &disk));
-        for read in log {
-            *reads.entry(read.file).or_default() += 1;
-        }
-    });
+    let disk = RecordingDisk::copy_of(run.disk(node));
+    let upkeep = || run.cluster.input_with(node, Input::Timer(Timer::Upkeep), &disk);
+    for read in disk.log_reads(upkeep).1 {
+        *reads.entry(read.file).or_default() += 1;
+    }
     run.settle()
 }

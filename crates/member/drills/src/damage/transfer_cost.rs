@@ -88,8 +88,9 @@ fn carry(run: &mut MonitoredCluster<'_>, node: usize, index: LogIndex, losses: u
             if step < 16 {
                 run.make_noise()?;
             }
-        } else if let Some((_, operations)) = &run.cluster.nodes[node].batch {
-            let of_transfer = operations.iter().filter(|it| it.path().name().starts_with("in-"));
+        } else if let Some(batch) = run.cluster.nodes[node].batches.front() {
+            let of_transfer =
+                batch.operations.iter().filter(|it| it.path().name().starts_with("in-"));
             let writes = of_transfer.filter(|it| it.written_bytes() > 0).count();
             at_most("transfer-backlog", writes, MAX_BACKLOG)?;
             run.cluster.complete_batch(node);

@@ -36,7 +36,7 @@ pub(crate) fn check_outputs(cluster: &mut Cluster) -> Checked {
     for node in &cluster.nodes {
         let Some(member) = &node.member else { continue };
         same("halt", &node.halted, &None)?;
-        same("is-writing", member.is_writing(), node.batch.is_some())?;
+        same("is-writing", member.is_writing(), node.is_writing())?;
         let can_work = !member.has_pending_work() || node.timers.contains_key(&Timer::Compaction);
         same("pending-work-has-timer", can_work, true)?;
     }

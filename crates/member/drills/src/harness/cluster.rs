@@ -2,17 +2,18 @@
 //!
 //! Messages and disk batches take no time, and each timer fires exactly when it is due. So every
 //! delay is the member's own, or one that the drill has made. An output waits in a queue until the
-//! drill carries it out, singly or with [`Cluster::settle`]. Members are addressed by their index.
+//! drill carries it out, singly or with [`Cluster::settle`]. Only reads are done at once, and
+//! count as a part of the step that has asked for them. Members are addressed by their index.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_drill_kit::Drill;
 use quorate_member::{
     Attributes, BatchId, Config, DiskQueue, Error, HaltReason, Input, Member, Output, PeerMessage,
-    Recovery, RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
+    Reader, Recovery, RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
 };
 use quorate_raft::{NodeId, Role};
-use quorate_vfs::{DiskOp, MemDisk};
+use quorate_vfs::{Disk, DiskOp, MemDisk};
 
 pub(crate) const MILLISECOND: u64 = 1_000_000;
 pub(crate) const SECOND: u64 = 1_000 * MILLISECOND;
@@ -45,8 +46,8 @@ pub(crate) struct Node {
     /// `None` while it is down.
     pub(crate) member: Option<Member>,
     pub(crate) disk: MemDisk,
-    /// The batch that waits for the disk.
-    pub(crate) batch: Option<(BatchId, Vec<DiskOp>)>,
+    /// The batches that wait for the disk, oldest first.
+    pub(crate) batches: VecDeque<Batch>,
     /// When each running timer is due.
     pub(crate) timers: BTreeMap<Timer, u64>,
     /// The timers that fire only by [`Cluster::fire`].
@@ -55,9 +56,23 @@ pub(crate) struct Node {
     pub(crate) is_disk_held: bool,
     /// See [`Cluster::hang_store`].
     is_store_hung: bool,
+    /// Whose reads its last step has had.
+    pub(crate) readers: Vec<Reader>,
     /// Whether [`Cluster::step`] drops all messages from and to it.
     pub(crate) is_isolated: bool,
     pub(crate) halted: Option<HaltReason>,
+}
+
+pub(crate) struct Batch {
+    pub(crate) queue: DiskQueue,
+    id: BatchId,
+    pub(crate) operations: Vec<DiskOp>,
+}
+
+impl Node {
+    pub(crate) fn is_writing(&self) -> bool {
+        !self.batches.is_empty()
+    }
 }
 
 /// The durations of the timers that a member's configuration does not set, in nanoseconds.
@@ -144,11 +159,12 @@ impl Cluster {
             config,
             member: None,
             disk: MemDisk::new(),
-            batch: None,
+            batches: VecDeque::new(),
             timers: BTreeMap::new(),
             held_timers: Vec::new(),
             is_disk_held: false,
             is_store_hung: false,
+            readers: Vec::new(),
             is_isolated: false,
             halted: None,
         });
@@ -179,11 +195,11 @@ impl Cluster {
         Ok(recovery)
     }
 
-    /// Ends a member's process. Its waiting batch is never written.
+    /// Ends a member's process. Its waiting batches are never written.
     pub(crate) fn kill(&mut self, node: usize) {
         let node = &mut self.nodes[node];
         node.member = None;
-        node.batch = None;
+        node.batches.clear();
         node.is_store_hung = false;
         node.timers.clear();
     }
@@ -191,7 +207,6 @@ impl Cluster {
     /// From now on until it is killed, a member's disk completes only the batches of its log.
     pub(crate) fn hang_store(&mut self, node: usize) {
         self.nodes[node].is_store_hung = true;
-        self.with_member(node, |member, _| member.separate_disk_queues());
     }
 
     /// Kills a member, and its disk loses all that is not synced.
@@ -255,6 +270,15 @@ impl Cluster {
         }
     }
 
+    /// Like [`Cluster::input`], but the member reads from another disk than its own.
+    pub(crate) fn input_with(&mut self, node: usize, input: Input, disk: &dyn Disk) {
+        let Node { member, readers, .. } = &mut self.nodes[node];
+        let member = member.as_mut().expect("the member is up");
+        member.handle(Time(self.now), input.clone(), disk);
+        let outputs = take_outputs(member, Time(self.now), disk, readers);
+        self.queue(Record { at: self.now, node, input: Some(input), outputs });
+    }
+
     /// Hands in a request, whose answer will be in `replies`.
     pub(crate) fn request(&mut self, node: usize, request: Request) -> RequestToken {
         self.request_as(node, None, request)
@@ -300,18 +324,30 @@ impl Cluster {
         self.input(node_of(message.to()), Input::Peer(message));
     }
 
-    /// Carries out the batch that waits, if there is one, and hands in the disk's result.
+    /// Carries out the oldest batch that waits, if there is one, and hands in the disk's result.
     pub(crate) fn complete_batch(&mut self, node: usize) {
-        if let Some((batch, operations)) = self.nodes[node].batch.take() {
-            let result = DiskOp::execute_all(&operations, &mut self.nodes[node].disk);
-            self.input(node, Input::Disk { batch, result });
+        if let Some(batch) = self.nodes[node].batches.pop_front() {
+            self.carry_out(node, batch);
         }
+    }
+
+    /// The same for the batch of one queue.
+    pub(crate) fn complete_queue(&mut self, node: usize, queue: DiskQueue) {
+        let batches = &mut self.nodes[node].batches;
+        let position = batches.iter().position(|batch| batch.queue == queue);
+        if let Some(batch) = position.and_then(|position| batches.remove(position)) {
+            self.carry_out(node, batch);
+        }
+    }
+
+    fn carry_out(&mut self, node: usize, batch: Batch) {
+        let result = DiskOp::execute_all(&batch.operations, &mut self.nodes[node].disk);
+        self.input(node, Input::Disk { batch: batch.id, result });
     }
 
     /// Completes one batch, or else delivers or drops one message. False if all that waits is held.
     pub(crate) fn step(&mut self) -> bool {
-        if let Some(node) = self.nodes.iter().position(|it| it.batch.is_some() && !it.is_disk_held)
-        {
+        if let Some(node) = self.nodes.iter().position(|it| it.is_writing() && !it.is_disk_held) {
             self.complete_batch(node);
             return true;
         }
@@ -399,31 +435,37 @@ impl Cluster {
 
     /// Queues the outputs of a step, and records it.
     fn collect(&mut self, node: usize, input: Option<Input>) {
-        let mut outputs = Vec::new();
-        while let Some(output) = self.nodes[node].member.as_mut().and_then(Member::poll) {
-            outputs.push(output.clone());
+        let Node { member, disk, readers, .. } = &mut self.nodes[node];
+        let member = member.as_mut().expect("the member is up");
+        let outputs = take_outputs(member, Time(self.now), disk, readers);
+        self.queue(Record { at: self.now, node, input, outputs });
+    }
+
+    fn queue(&mut self, record: Record) {
+        let node = record.node;
+        for output in record.outputs.iter().cloned() {
             match output {
                 Output::Send(message) => self.messages.push_back(message),
                 Output::Reply { token, result } => {
                     let earlier = self.replies.insert(token, result);
                     assert!(earlier.is_none(), "a member answers each request only once");
                 }
-                Output::Watch { .. } => {}
+                Output::Watch { .. } | Output::Renewal { .. } | Output::Reads(_) => {}
                 Output::SetTimer(timer) => {
                     let due = self.now + self.duration_of(node, timer);
                     self.nodes[node].timers.insert(timer, due);
                 }
-                Output::Disk { batch, .. }
-                    if self.nodes[node].is_store_hung
-                        && self.member(node).queue_of(batch) == DiskQueue::Store => {}
-                Output::Disk { batch, operations } => {
-                    let earlier = self.nodes[node].batch.replace((batch, operations));
-                    assert!(earlier.is_none(), "a member has one batch under way at a time");
+                Output::Disk { queue: DiskQueue::Store, .. } if self.nodes[node].is_store_hung => {}
+                Output::Disk { queue, batch, operations } => {
+                    let batches = &mut self.nodes[node].batches;
+                    let is_free = batches.iter().all(|earlier| earlier.queue != queue);
+                    assert!(is_free, "a queue has one batch under way at a time");
+                    batches.push_back(Batch { queue, id: batch, operations });
                 }
                 Output::Halt(reason) => self.nodes[node].halted = Some(reason),
             }
         }
-        self.records.push(Record { at: self.now, node, input, outputs });
+        self.records.push(record);
     }
 
     fn duration_of(&self, node: usize, timer: Timer) -> u64 {
@@ -439,6 +481,28 @@ impl Cluster {
             Timer::Watches => self.intervals.watches,
         }
     }
+}
+
+/// Carries out a member's reads until it asks for no more, and returns its other outputs.
+fn take_outputs(
+    member: &mut Member,
+    now: Time,
+    disk: &dyn Disk,
+    readers: &mut Vec<Reader>,
+) -> Vec<Output> {
+    readers.clear();
+    let mut outputs = Vec::new();
+    for _ in 0..MAX_STEPS_AT_ONCE {
+        match member.poll() {
+            Some(Output::Reads(batch)) => {
+                readers.push(batch.reader);
+                member.handle(now, Input::Reads(batch.execute(disk)), disk);
+            }
+            Some(output) => outputs.push(output),
+            None => return outputs,
+        }
+    }
+    panic!("a member reads without end, though no time passes");
 }
 
 pub(crate) fn id_of(node: usize) -> NodeId {

@@ -6,10 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_drill_kit::verdict::{require, same};
 use quorate_drill_kit::{Checked, Drill};
-use quorate_member::{PeerMessage, Request, Timer};
+use quorate_member::{DiskQueue, PeerMessage, Request, Timer};
 use quorate_raft::{Body, Change, LogIndex, MembershipChange, Message};
 
-use crate::harness::{Cluster, Delivery, Intervals, SECOND, check_outputs, id_of, node_of, put};
+use crate::harness::{
+    Cluster, Delivery, Intervals, Node, SECOND, check_outputs, id_of, node_of, put,
+};
 
 const STEPS: u32 = 4;
 /// The manual's limits of a batch, in election timeouts. A report may take twice as long.
@@ -51,7 +53,7 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         for tick in 0..drill.within(4..=64) {
             let writes = |leader: &usize| match load {
                 Some(ticks) => tick.is_multiple_of(ticks),
-                None => tick == 0 && stalls.cluster.nodes[*leader].batch.is_none(),
+                None => tick == 0 && !stalls.cluster.nodes[*leader].is_writing(),
             };
             if let Some(leader) = stalls.cluster.leader().filter(writes) {
                 stalls.cluster.with_member(leader, |member, _| member.propose_own(&put("k", "v")));
@@ -162,14 +164,20 @@ impl Stalls {
         self.settle();
     }
 
-    /// Delivers all messages, and completes the batches that are due.
+    /// Delivers all messages, and completes the batches that are due. Only the log's take time.
     fn settle(&mut self) {
         let now = self.now;
         loop {
             self.cluster.settle();
+            let writes_store =
+                |node: &Node| node.batches.iter().any(|it| it.queue == DiskQueue::Store);
+            if let Some(node) = self.cluster.nodes.iter().position(writes_store) {
+                self.cluster.complete_queue(node, DiskQueue::Store);
+                continue;
+            }
             let mut waits = self.disks.iter_mut().zip(&self.cluster.nodes);
             let Some(node) = waits.position(|(disk, node)| {
-                node.batch.is_some() && *disk.submitted_at.get_or_insert(now) + disk.latency <= now
+                node.is_writing() && *disk.submitted_at.get_or_insert(now) + disk.latency <= now
             }) else {
                 return;
             };

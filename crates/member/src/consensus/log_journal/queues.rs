@@ -11,8 +11,10 @@
 //! | all of the log after a leader's snapshot | the same | leave entries that continue nothing |
 //! | the removal of a log segment or a snapshot | the log so far | take what a start still needs |
 //!
-//! For a driver with one queue, each batch is one of both: first the store's operations, then the
-//! log's, and then the removals.
+//! # Limits
+//! The store's queue can still hold writes up. A large delete waits once it is 16 MiB ahead of the
+//! files. A follower's log waits for the files of a snapshot that it has received, and the first
+//! writes after a start wait for those of the store.
 
 use quorate_mvcc::Store;
 use quorate_proto::walpb;
@@ -39,8 +41,6 @@ pub(crate) struct Completed {
 
 #[derive(Debug, Default)]
 pub(super) struct Queues {
-    /// Whether the driver runs the two queues independently.
-    are_separate: bool,
     batches: u64,
     last_store_batch: StoreBatch,
     log: Option<LogInFlight>,
@@ -84,23 +84,27 @@ struct StoreInFlight {
 }
 
 impl Journal {
-    /// From now on, each queue gets batches of its own.
-    pub(crate) fn separate_queues(&mut self) {
-        self.queues.are_separate = true;
-    }
-
-    pub(crate) fn has_separate_queues(&self) -> bool {
-        self.queues.are_separate
-    }
-
     /// The next batch for a queue that has none in flight.
     pub(crate) fn submit(&mut self, store: &mut Store) -> Option<(BatchId, Vec<DiskOp>)> {
         let batch = BatchId(self.queues.batches + 1);
-        let operations = match self.queues.are_separate {
-            true => self.submit_log(batch).or_else(|| self.submit_store(batch, store))?,
-            false => self.submit_both(batch, store)?,
-        };
+        let operations = self.submit_log(batch).or_else(|| self.submit_store(batch, store))?;
         self.queues.batches += 1;
+        Some((batch, operations))
+    }
+
+    /// The batch with all that a start has to write. It occupies both queues, and its order meets
+    /// the table above: first the store's operations, then the log's, and then the removals.
+    pub(crate) fn submit_start(&mut self, store: &mut Store) -> Option<(BatchId, Vec<DiskOp>)> {
+        let idle = self.queues.files.is_empty() && self.queues.removals.is_empty();
+        if self.is_writing() || (idle && !self.wal.has_pending() && !store.has_ops()) {
+            return None;
+        }
+        self.queues.batches += 1;
+        let batch = BatchId(self.queues.batches);
+        self.append_waiting_record();
+        let mut operations = self.take_store(batch, store);
+        operations.extend(self.take_log(batch, Vec::new()));
+        operations.append(&mut self.queues.removals);
         Some((batch, operations))
     }
 
@@ -120,17 +124,6 @@ impl Journal {
     fn submit_store(&mut self, batch: BatchId, store: &mut Store) -> Option<Vec<DiskOp>> {
         let has_work = store.has_ops() || !self.queues.files.is_empty();
         (has_work && !self.is_writing_store()).then(|| self.take_store(batch, store))
-    }
-
-    fn submit_both(&mut self, batch: BatchId, store: &mut Store) -> Option<Vec<DiskOp>> {
-        let idle = self.queues.files.is_empty() && self.queues.removals.is_empty();
-        if self.is_writing() || (idle && !self.wal.has_pending() && !store.has_ops()) {
-            return None;
-        }
-        let mut operations = self.take_store(batch, store);
-        operations.extend(self.take_log(batch, Vec::new()));
-        operations.append(&mut self.queues.removals);
-        Some(operations)
     }
 
     fn take_log(&mut self, batch: BatchId, removals: Vec<DiskOp>) -> Vec<DiskOp> {
@@ -183,7 +176,7 @@ impl Journal {
         completed
     }
 
-    /// The queue of a batch in flight. One that is of both counts as the log's.
+    /// The queue of a batch in flight. That of the start counts as the log's.
     pub(crate) fn queue_of(&self, batch: BatchId) -> DiskQueue {
         let is_of_log = self.queues.log.as_ref().is_some_and(|log| log.batch == batch);
         if is_of_log { DiskQueue::Log } else { DiskQueue::Store }

@@ -63,29 +63,26 @@ fn as_many_entries_stay_before_a_snapshot_as_both_limits_allow() {
 }
 
 #[test]
-fn bytes_wait_and_a_batch_is_not_durable_until_the_disk_completes_it() {
+fn bytes_wait_until_the_disk_completes_their_batch() {
     let (mut journal, mut store, _) = started(&[]);
     journal.append(WRITE, None, LogIndex(1), entries(&[1_000]));
-    let first = journal.next_batch();
-    assert!(!journal.is_durable(first) && !journal.is_writing());
+    assert!(!journal.is_writing());
     let (batch, _) = journal.submit(&mut store).unwrap();
     journal.append(WRITE, None, LogIndex(2), entries(&[2_000]));
     assert_eq!(journal.submit(&mut store), None, "one batch at a time");
-    assert!(!journal.is_durable(first) && journal.is_writing());
+    assert!(journal.is_writing());
     // The first entry of a term also writes the two sectors of the witness.
     assert_eq!(journal.unwritten_bytes() / 1_000, 4);
-    let completed = Completed { written: Some(WRITE), store_batch: Some(first) };
+    let completed = Completed { written: Some(WRITE), store_batch: None };
     assert_eq!(journal.completed(batch, &mut store), completed);
     assert_eq!(journal.unwritten_bytes() / 1_000, 2);
-    let second = journal.next_batch();
     let (batch, _) = journal.submit(&mut store).unwrap();
-    assert!(journal.is_durable(first) && !journal.is_durable(second));
     journal.completed(batch, &mut store);
     assert_eq!((journal.unwritten_bytes(), journal.submit(&mut store)), (0, None));
 }
 
 #[test]
-fn a_snapshot_gets_a_file_a_record_and_a_commit_index_that_covers_it() {
+fn a_snapshot_of_the_start_gets_a_file_a_record_and_a_commit_index_that_covers_it() {
     for commit in 1..=3 {
         let (mut journal, mut store, mut disk) = started(&[1; 3]);
         let hard_state = HardState { term: Term(1), vote: None, commit: LogIndex(commit) };
@@ -94,9 +91,12 @@ fn a_snapshot_gets_a_file_a_record_and_a_commit_index_that_covers_it() {
         journal.write_snapshot(&state);
         assert_eq!(journal.newest_logged_snapshot(), LogIndex(2));
         assert!(journal.queued_operations() > 0 && !journal.has_file(&state, &disk));
-        let (batch, operations) = journal.submit(&mut store).unwrap();
+        let files = journal.next_batch();
+        let (batch, operations) = journal.submit_start(&mut store).unwrap();
         DiskOp::execute_all(&operations, &mut disk).unwrap();
+        assert!(!journal.is_durable(files));
         journal.completed(batch, &mut store);
+        assert!(journal.is_durable(files) && journal.is_snapshot_durable());
         assert!(journal.queued_operations() == 0 && journal.has_file(&state, &disk));
         let log = Wal::read(&disk, journal.directory()).unwrap();
         assert!(log.continues(state.id()));
@@ -113,7 +113,6 @@ fn a_snapshot_gets_a_file_a_record_and_a_commit_index_that_covers_it() {
 #[test]
 fn the_log_waits_for_the_files_of_a_leaders_snapshot_and_records_the_members_own_first() {
     let (mut journal, mut store, mut disk) = started(&[1; 3]);
-    journal.separate_queues();
     let own = snapshot_at(2, &mut store);
     journal.write_snapshot(&own);
     let own_files = journal.submit(&mut store).unwrap();
@@ -137,10 +136,9 @@ fn the_log_waits_for_the_files_of_a_leaders_snapshot_and_records_the_members_own
 }
 
 #[test]
-fn a_snapshot_from_before_the_queues_were_separated_gets_its_file_before_its_record() {
+fn a_members_own_snapshot_gets_its_file_before_its_record() {
     let (mut journal, mut store, _) = started(&[1; 3]);
     journal.write_snapshot(&snapshot_at(2, &mut store));
-    journal.separate_queues();
     for queue in [DiskQueue::Store, DiskQueue::Log] {
         let (batch, _) = journal.submit(&mut store).unwrap();
         assert_eq!((journal.queue_of(batch), journal.submit(&mut store)), (queue, None));

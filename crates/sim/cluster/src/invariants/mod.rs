@@ -182,7 +182,7 @@ impl Invariants {
         let drills = recovery_drills::Drills::new(&schedule);
         let all = RefCell::new(all(&schedule, members));
         let shadow = ShadowCluster::new(members);
-        if !schedule.spares_a_quorum() {
+        if schedule.aftermath.unlimited_damage {
             shadow.quorum_damage.set(shadow_logs::QuorumDamage::Allowed);
         }
         Invariants { shadow, all, drills, schedule }

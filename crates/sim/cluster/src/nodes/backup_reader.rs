@@ -39,7 +39,7 @@ impl BackupReader {
         disk: &MemberDisk,
         io: &mut Io<'_>,
     ) {
-        if timer == Some(Timer::Upkeep) && disk.has_threads() {
+        if timer == Some(Timer::Upkeep) {
             let stream = io.stream("backups");
             if self.history.is_none() && stream.chance(BEGIN_SHARE) {
                 self.history = Some(HistoryReader::begin(member.store()));

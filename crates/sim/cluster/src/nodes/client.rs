@@ -21,8 +21,7 @@ use crate::nodes::request_translation::{AnyRequest, LiveArguments, to_request};
 use crate::nodes::{Attempt, QUIET_POLL_INTERVAL, SharedState, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{
-    Action, FORMAT_WITHOUT_COMPONENTS, FORMAT_WITHOUT_SHORT_RUNS, Key, Lease, LeaseAction, Phases,
-    PlannedOperation, ROOT, Schedule, Value,
+    Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
 };
 
 const NEXT: TimerId = ClientNode::NEXT;
@@ -64,15 +63,6 @@ pub struct ClientCounts {
     pub ok_after_heal: u64,
     /// For each member node whether its prober got all its answers.
     pub probers_done: Vec<bool>,
-    /// Whether the faults were over when the run ended.
-    #[deprecated(note = "it is no count")]
-    pub healed: bool,
-    /// Whether the run ended while no client could write.
-    #[deprecated(note = "it is no count")]
-    pub quiet: bool,
-    /// Whether the run ended with an alarm that no client had begun to end.
-    #[deprecated(note = "it is no count")]
-    pub needs_relief: bool,
     /// The highest revision that any client has seen.
     pub newest: i64,
     /// `newest` shortly after the faults ended. Every watcher has to reach this revision.
@@ -227,9 +217,7 @@ impl ClientNode {
         let member = match self.serving {
             _ if is_prober && !ends_alarm => planned,
             // Each wait for an absent member may outlast a token, so that no alarm is ever cleared.
-            Some(serving) if is_prober && self.schedule.format > FORMAT_WITHOUT_SHORT_RUNS => {
-                serving
-            }
+            Some(serving) if is_prober => serving,
             _ => next,
         };
         self.serving = Some(member);
@@ -274,10 +262,8 @@ impl ClientNode {
             return false;
         }
         let (mut request, mut credential) = any.draw(self.session.login.token.as_deref());
-        if self.schedule.format > FORMAT_WITHOUT_COMPONENTS {
-            let has_fixed_members = self.schedule.operator.operations.is_empty();
-            LiveArguments::new(model, has_fixed_members, number).aim(&mut request, &mut credential);
-        }
+        let has_fixed_members = self.schedule.operator.operations.is_empty();
+        LiveArguments::new(model, has_fixed_members, number).aim(&mut request, &mut credential);
         if let Some(held) = held.filter(|_| number % MOVED_LEADER_ONE_IN == 0) {
             request = Request::TransferLeadership(to_raft_id(held));
         }

@@ -24,7 +24,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
             io.moment(Moment::SnapshotWanted.name());
         }
         Output::SetTimer(Timer::Compaction) => io.moment(Moment::CompactionStep.name()),
-        Output::Disk { batch, operations } => {
+        Output::Disk { queue, operations, .. } => {
             let creates = |files| {
                 operations.iter().any(|op| match op {
                     DiskOp::Create { file } => file.is_below(directory(files)),
@@ -32,7 +32,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
                 })
             };
             let view = member.view();
-            let is_of_log = member.queue_of(*batch) == DiskQueue::Log;
+            let is_of_log = *queue == DiskQueue::Log;
             if is_of_log && view.log.last_index() > view.durable_index {
                 io.moment(Moment::EntryAppended.name());
             }

@@ -31,7 +31,7 @@ use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, lease, to_watch, to_watch_response};
 use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, world_time};
-use crate::schedule::{Ending, FORMAT_WITHOUT_COMPONENTS, LockerPlan, ROOT, Schedule, Turn, Wants};
+use crate::schedule::{Ending, LockerPlan, ROOT, Schedule, Turn, Wants};
 
 const ADVANCE: TimerId = TimerId(0);
 const TIMEOUT: TimerId = TimerId(1);
@@ -186,7 +186,7 @@ impl LockerNode {
     /// Whether this turn mixes the two services, which share their keys: it acquires its name a
     /// second time with the other one, and resigns from a lock.
     fn mixes_services(&self) -> bool {
-        self.schedule.format > FORMAT_WITHOUT_COMPONENTS && self.turns.is_multiple_of(2)
+        self.turns.is_multiple_of(2)
     }
 
     fn name(&self) -> Bytes {

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 
 use bytes::Bytes;
 use quorate_engine::{FileKind, Nanos, NoiseSeed, Stream, TimerId};
-use quorate_member::{BatchId, DiskQueue, Member, ReadBatch, ReadResults, Reader};
+use quorate_member::{BatchId, DiskQueue, ReadBatch, ReadResults, Reader};
 use quorate_oracle::disk_layout::directory;
 use quorate_vfs::{DiskError, DiskOp, DiskPath, MemDisk, ReadDisk, ReadOnly};
 
@@ -24,8 +24,7 @@ const EARLY_READ_SHARE: u32 = 500_000;
 
 #[derive(Debug)]
 pub(crate) struct MemberDisk {
-    /// `None` for a driver with one queue, whose member reads for itself.
-    delays: Option<DiskDelays>,
+    delays: DiskDelays,
     heal_at: Nanos,
     /// The batch that each queue has under way.
     pub(crate) log_batch: Option<BatchId>,
@@ -57,17 +56,12 @@ pub(crate) fn is_housekeeping(operation: &DiskOp) -> bool {
 }
 
 impl MemberDisk {
-    pub(super) fn attach(member: &mut Member, schedule: &Schedule, io: &Io<'_>) -> MemberDisk {
-        let delays = schedule.disk_delays();
-        if delays.is_some() {
-            member.separate_disk_queues();
-            member.defer_reads();
-        }
+    pub(super) fn new(schedule: &Schedule, io: &Io<'_>) -> MemberDisk {
         let noise = NoiseSeed(schedule.noise_seed.0);
         let page_cache =
             Stream::new(noise, "page-cache", io.node().0.into(), io.incarnation().into());
         MemberDisk {
-            delays,
+            delays: schedule.disk_delays,
             heal_at: schedule.phases.heal_at,
             log_batch: None,
             store_batch: None,
@@ -77,11 +71,6 @@ impl MemberDisk {
             held_operations: None,
             held_reads: Vec::new(),
         }
-    }
-
-    /// Whether the driver has two queues, and reads for the member.
-    pub(crate) fn has_threads(&self) -> bool {
-        self.delays.is_some()
     }
 
     /// Lets a part of the disk hang, or go on with what it has held back.
@@ -103,13 +92,11 @@ impl MemberDisk {
         operations: Vec<DiskOp>,
         io: &mut Io<'_>,
     ) {
-        let delay = self.delays.map_or(Nanos::ZERO, |delays| {
-            let drawn = match queue {
-                DiskQueue::Log => delays.log.draw(io.stream("log-delays")),
-                DiskQueue::Store => delays.store.draw(io.stream("store-delays")),
-            };
-            self.until_healed(drawn, io)
-        });
+        let drawn = match queue {
+            DiskQueue::Log => self.delays.log.draw(io.stream("log-delays")),
+            DiskQueue::Store => self.delays.store.draw(io.stream("store-delays")),
+        };
+        let delay = self.until_healed(drawn, io);
         let under_way = match queue {
             DiskQueue::Log => {
                 io.submit_delayed(batch.0, operations, delay);
@@ -140,7 +127,6 @@ impl MemberDisk {
     }
 
     pub(super) fn begin_reads(&mut self, batch: ReadBatch, io: &mut Io<'_>) {
-        let delays = self.delays.expect("only deferred reads are handed out");
         match batch.reader {
             Reader::Apply => io.mark("entry-waited-for-read"),
             Reader::Client(_) => io.mark("range-waited-for-read"),
@@ -148,7 +134,7 @@ impl MemberDisk {
             _ => {}
         }
         let stream = io.stream("read-delays");
-        let delay = delays.reads.draw(stream);
+        let delay = self.delays.reads.draw(stream);
         let reading = match stream.chance(EARLY_READ_SHARE) {
             true => Reading::Read(batch.execute(io.contents())),
             false => Reading::Unread(batch),
@@ -203,9 +189,7 @@ pub(super) struct StepDisk<'a> {
 
 impl StepDisk<'_> {
     fn wait(&self, path: &DiskPath, kind: fn(&mut Waits) -> &mut Option<DiskPath>) -> &MemDisk {
-        if self.disk.has_threads() {
-            kind(&mut self.waits.borrow_mut()).get_or_insert_with(|| path.clone());
-        }
+        kind(&mut self.waits.borrow_mut()).get_or_insert_with(|| path.clone());
         self.contents
     }
 }
@@ -232,7 +216,7 @@ impl ReadDisk for StepDisk<'_> {
     }
 
     fn read_cached(&self, file: &DiskPath, offset: u64, len: usize) -> Option<Bytes> {
-        let is_cached = self.disk.page_cache.borrow_mut().chance(self.disk.delays?.cached_share);
+        let is_cached = self.disk.page_cache.borrow_mut().chance(self.disk.delays.cached_share);
         is_cached.then(|| self.contents.read(file, offset, len).ok())?
     }
 }

@@ -283,7 +283,7 @@ impl MemberNode {
         }
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
-        member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
+        member.set_step_limit(schedule.steps.map_or(u32::MAX, |steps| steps.limit).into());
         let marks = [
             ("torn-tail-repaired", report.torn_tail.is_some()),
             ("flipped-bit-set-right", !report.flipped_bits.is_empty()),
@@ -297,7 +297,7 @@ impl MemberNode {
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
             monitor: Monitor::new(settings, now),
-            disk: MemberDisk::attach(&mut member, schedule, io),
+            disk: MemberDisk::new(schedule, io),
             member,
             activity: Activity {
                 recovery: Some(Box::new(report.clone())),
@@ -311,7 +311,7 @@ impl MemberNode {
             backup: BackupReader::new(!schedule.damages_disks()),
             next_token: 0,
             schedule: Arc::clone(schedule),
-            steps: schedule.steps(),
+            steps: schedule.steps,
             mistake,
             background_delay: schedule.background_delay(node),
             is_short_of_space: false,
@@ -416,8 +416,7 @@ impl MemberNode {
         let Some(results) = self.disk.end_reads(timer, io) else { return };
         self.read_clock(now);
         self.activity.reader = Some(results.reader);
-        self.monitor.note_results(now, results.reader);
-        self.work(io, |member, disk| member.handle_reads(now, results, disk));
+        self.step(now, MemberInput::Reads(results), io);
         self.end_step(io);
     }
 
@@ -440,19 +439,14 @@ impl MemberNode {
         }
         self.monitor.note_input(now, &input, &self.member);
         if let MemberInput::Request { token, credential, request } = &input
-            && self.is_streamed(request)
+            && let Some(lease) = renewed_by(request)
         {
-            let leases = vec![renewed_by(request)];
+            let leases = vec![Some(lease)];
             let request = RenewalRequest::Renew { credential: credential.clone(), leases };
             let renew = self.renewals.renew(now, *token, request);
             return self.work(io, renew);
         }
         self.work(io, |member, disk| member.handle(now, input, disk));
-    }
-
-    /// A driver that was written for 0.6.0 has neither threads nor streams of renewals.
-    fn is_streamed(&self, request: &Request) -> bool {
-        self.disk.has_threads() && renewed_by(request).is_some()
     }
 
     /// Lets the member take a step, and charges time for its work.
@@ -505,7 +499,7 @@ impl MemberNode {
                 .map(|needs| self.member.authorize(Some(vouched?), needs)),
             request: request.clone(),
             route: Route::of(request),
-            is_streamed: self.is_streamed(request),
+            is_streamed: renewed_by(request).is_some(),
             credential,
             acknowledged,
             applied: self.member.applied(),
@@ -519,9 +513,9 @@ impl MemberNode {
 
     fn handle_outputs(&mut self, io: &mut Io<'_>) {
         let is_moment_awaited = io.is_moment_awaited();
-        while let Some(output) = self.member.poll().or_else(|| self.renewals.poll(&mut self.member))
-        {
-            self.monitor.note_output(&output, &self.member);
+        while let Some(output) = self.member.poll() {
+            let output = self.renewals.translate(output);
+            self.monitor.note_output(&output);
             if is_moment_awaited {
                 fault_triggers::of_output(&output, &self.member, io);
             }
@@ -555,6 +549,7 @@ impl MemberNode {
                     }
                     self.streams.respond(stream, result, io);
                 }
+                Output::Renewal { .. } => unreachable!("it has become a reply"),
                 Output::SetTimer(timer) => {
                     let plan = &self.schedule.cluster;
                     let after = match timer {
@@ -577,24 +572,23 @@ impl MemberNode {
                     self.monitor.note_timer(timer, due.as_nanos());
                     io.set_timer(to_timer_id(timer), after);
                 }
-                Output::Disk { batch, mut operations } => {
+                Output::Disk { queue, batch, mut operations } => {
                     if self.mistake == Some(Mistake::SkippedSync) {
                         planted_mistakes::skip_sync(&mut operations);
                     }
-                    self.submit(batch, operations, io);
+                    self.submit(queue, batch, operations, io);
+                }
+                Output::Reads(batch) => {
+                    if batch.reader == Reader::Apply {
+                        self.activity.reads_for_entry = Some(self.member.applied().next());
+                    }
+                    self.disk.begin_reads(batch, io);
                 }
                 Output::Halt(reason) => {
                     self.activity.halted = Some(reason);
                     io.halt();
                 }
             }
-        }
-        while let Some(batch) = self.member.poll_reads() {
-            if batch.reader == Reader::Apply {
-                self.activity.reads_for_entry = Some(self.member.applied().next());
-            }
-            self.monitor.note_reads(batch.reader);
-            self.disk.begin_reads(batch, io);
         }
         self.monitor.check(&self.member);
         self.note_scans();
@@ -604,8 +598,13 @@ impl MemberNode {
         }
     }
 
-    fn submit(&mut self, batch: BatchId, operations: Vec<DiskOp>, io: &mut Io<'_>) {
-        let queue = self.member.queue_of(batch);
+    fn submit(
+        &mut self,
+        queue: DiskQueue,
+        batch: BatchId,
+        operations: Vec<DiskOp>,
+        io: &mut Io<'_>,
+    ) {
         if queue == DiskQueue::Log {
             self.activity.submitted = Some(batch);
             self.activity.housekeeping_in_log =

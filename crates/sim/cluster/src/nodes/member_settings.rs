@@ -3,17 +3,12 @@
 //!
 //! Mistakes hide where a buffer fills or a window ends, so runs cross the code's limits:
 //! - The sizes of files, batches, buffers, caches, fragments and chunks follow from `wal_segment`.
-//!   In half of the runs each member draws its own, from the schedule's seed; `format = 2` turns
-//!   that off.
-//! - Those runs also pause for up to 160 ms longer between steps of long work. With `[limits]` they
-//!   let as few as 4 requests and 256 bytes wait.
-//! - Where disks are damaged, half of the members have no cache, and write at once.
+//!   A [tuning](crate::schedule::Tuning) gives a member its own.
 //! - The scenario `large` fills a chunk of the index, a block of keys and the window of forwarded
 //!   writes.
 
 use quorate_engine::{Nanos, NodeId};
 use quorate_member::{Attributes, Config, Retention, Version};
-use quorate_mvcc::{StoreOptions, WatchOptions};
 use quorate_raft::Options;
 
 use super::to_raft_id;
@@ -42,8 +37,6 @@ pub(crate) fn config(
     let founders = founds.then(|| founders.collect());
     let mut config = Config {
         wal: quorate_wal::WalOptions { segment_bytes: plan.wal_segment_bytes },
-        store: store_options(plan),
-        chunk_bytes: (plan.wal_segment_bytes / 16).max(64) as u32,
         upkeep_bytes: (plan.wal_segment_bytes / 4) as usize,
         // The scrubber is slow in runs without damage, where it would cost a fifth of the time.
         scrub_bytes: plan.wal_segment_bytes as usize / if damages_disks { 1 } else { 256 },
@@ -56,17 +49,10 @@ pub(crate) fn config(
         },
         lease_checkpoint_ns: LEASE_CHECKPOINT_INTERVAL.as_nanos(),
         leases_a_step: leases_per_step(schedule),
-        max_ending_leases: work_per_step(plan),
-        watches: WatchOptions {
-            read_bytes: plan.wal_segment_bytes / 16,
-            gathered_events: work_per_step(plan),
-            response_bytes: (plan.wal_segment_bytes / 64) as usize,
-            let_in_at_once: 1,
-        },
+        max_ending_leases: plan.items_per_step(),
         watch_progress_ns: WATCH_PROGRESS_INTERVAL.as_nanos(),
         snapshot_every: plan.snapshots.every,
         snapshot_keep: plan.snapshots.keep,
-        snapshot_bytes: plan.wal_segment_bytes * 4,
         snapshot_retry_ns: plan.election_timeout.as_nanos() * 4,
         quota_bytes: plan.quota,
         retention: plan.retention.map(|time| Retention::Time(time.as_nanos())),
@@ -79,7 +65,7 @@ pub(crate) fn config(
         attributes: attributes(schedule, node),
         ..Config::new(to_raft_id(node), CLUSTER_ID, founders, first_request_id)
     };
-    schedule.tune(node, damages_disks, &mut config);
+    schedule.set_sizes(node, &mut config);
     config
 }
 
@@ -100,34 +86,11 @@ pub(super) fn peer_url(node: NodeId) -> String {
     format!("http://{node}:2380")
 }
 
-/// Sizes so small that a short run closes segments, merges them, and reads them from the disk.
-fn store_options(plan: &ClusterPlan) -> StoreOptions {
-    let segment_bytes = store_segment_bytes(plan.wal_segment_bytes) as u32;
-    StoreOptions {
-        segment_bytes,
-        flush_bytes: segment_bytes / 16,
-        cache_bytes: segment_bytes as usize / 8,
-        // A merge step handles a quarter as many, and the merge has to finish within a run.
-        changes_a_step: 16 * work_per_step(plan),
-    }
-}
-
-/// The items in one step of background work. They are so few that even a small store needs several
-/// steps, and other events come in between.
-fn work_per_step(plan: &ClusterPlan) -> usize {
-    (plan.wal_segment_bytes / 4096).max(1) as usize
-}
-
 /// The leases that a leader checks in one step. A hasty locker leaves hundreds behind. None expires
 /// before a new leader has checked it, which must be long before the run ends.
 fn leases_per_step(schedule: &Schedule) -> usize {
     let is_hasty = schedule.lockers.iter().any(|locker| locker.haste.is_some());
-    work_per_step(&schedule.cluster) * if is_hasty { 16 } else { 1 }
-}
-
-/// The size of the store's files, for a given size of the log's files.
-pub fn store_segment_bytes(wal_segment_bytes: u64) -> u64 {
-    wal_segment_bytes / 4
+    schedule.cluster.items_per_step() * if is_hasty { 16 } else { 1 }
 }
 
 /// The options of a member's consensus: the plan's limits, and the member's own priority.

@@ -40,7 +40,6 @@ pub(crate) use member_driver::Answer;
 pub(crate) use member_driver::{
     Activity, Call, MemberNode, Reply, SentAppend, from_timer_id, to_node, to_raft_id, to_time,
 };
-pub(crate) use member_settings::store_segment_bytes;
 pub use message::{Connection, Frame, Message};
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
 use quorate_engine::{LocalTime, Nanos, NodeId, System, View};

@@ -4,8 +4,8 @@
 //! drill of crowded streams has thousands on one.
 
 use quorate_member::{
-    Error, LeaseRequest, LeaseResponse, Member, Output, RenewalRequest, RenewalResponse, Request,
-    RequestToken, Response, ResponseBody, Time,
+    Error, Input, LeaseRequest, LeaseResponse, Member, Output, RenewalRequest, RenewalResponse,
+    Request, RequestToken, Response, ResponseBody, Time,
 };
 use quorate_mvcc::{Error as StoreError, LeaseId, StreamId};
 use quorate_vfs::Disk;
@@ -34,18 +34,22 @@ impl RenewalStreams {
     ) -> impl FnOnce(&mut Member, &dyn Disk) + use<> {
         let answered = std::mem::take(&mut self.answered);
         move |member, disk| {
-            member.handle_renewals(now, StreamId(token.0), request, disk);
+            member.handle(now, Input::Renewals { stream: StreamId(token.0), request }, disk);
             for stream in answered {
-                member.handle_renewals(now, stream, RenewalRequest::Close, disk);
+                member.handle(
+                    now,
+                    Input::Renewals { stream, request: RenewalRequest::Close },
+                    disk,
+                );
             }
         }
     }
 
-    /// The next answer on any stream, as the reply to its request.
-    pub(super) fn poll(&mut self, member: &mut Member) -> Option<Output> {
-        let (stream, answer) = member.poll_renewal()?;
+    /// Turns an answer on a stream into the reply to its request. Other outputs stay as they are.
+    pub(super) fn translate(&mut self, output: Output) -> Output {
+        let Output::Renewal { stream, result } = output else { return output };
         self.answered.push(stream);
-        Some(Output::Reply { token: RequestToken(stream.0), result: answer.and_then(to_response) })
+        Output::Reply { token: RequestToken(stream.0), result: result.and_then(to_response) }
     }
 }
 

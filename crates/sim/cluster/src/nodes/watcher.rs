@@ -19,9 +19,7 @@ use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, key_range, to_watch, to_watch_response};
 use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{SharedState, world_time};
-use crate::schedule::{
-    FORMAT_WITHOUT_COMPONENTS, PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan,
-};
+use crate::schedule::{PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan};
 
 const CONNECT: TimerId = TimerId(0);
 const CHECK_CONNECTION: TimerId = TimerId(1);
@@ -245,8 +243,7 @@ impl WatcherNode {
     /// stream chooses only the ids of its first requests, which the member cannot have handed out. It
     /// chooses none for a passing watch, whose late cancellation could hit the id's next owner.
     fn chosen_id(&self, at: usize) -> Option<WatchId> {
-        let mixes =
-            self.schedule.format > FORMAT_WITHOUT_COMPONENTS && self.connections.is_multiple_of(3);
+        let mixes = self.connections.is_multiple_of(3);
         if !mixes {
             return self.index.is_multiple_of(2).then_some(WatchId(at as i64 + 1));
         }

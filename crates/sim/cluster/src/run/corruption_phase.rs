@@ -12,7 +12,7 @@ use crate::check_exceptions::Exception;
 use crate::invariants::store::corruption_alarm::{has_vanished, is_noticed};
 use crate::nodes::{to_node, to_raft_id};
 use crate::run_phase::Phase;
-use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
+use crate::schedule::Schedule;
 
 /// A cap on the time in which writes are altered, since `live_within` may be hours.
 const MAX_ALTERING_TIME: Nanos = Nanos::from_secs(30);
@@ -22,7 +22,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
         return Ok(None);
     };
     let is_damaged = world.system().shadow().members.iter().any(|member| member.damage.is_some());
-    if is_damaged && schedule.format > FORMAT_WITHOUT_COMPONENTS {
+    if is_damaged {
         world.mark(Exception::AlterationLeftOut.mark());
         return Ok(None);
     }

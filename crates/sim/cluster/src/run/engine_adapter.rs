@@ -31,7 +31,7 @@ use crate::nodes::{
     to_node, to_raft_id,
 };
 use crate::run_phase::Phase;
-use crate::schedule::{DiskPart, FORMAT_WITH_ONE_QUEUE, Intervention, PlannedChange, Schedule};
+use crate::schedule::{DiskPart, Intervention, PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
 pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
@@ -114,7 +114,7 @@ impl Cluster {
             replaced: vec![false; members],
             refusals: BTreeMap::new(),
             absent: Vec::new(),
-            stops_removed_members: schedule.removed_members_stop(),
+            stops_removed_members: schedule.aftermath.removed_members_stop,
             stopped: BTreeSet::new(),
             hung: None,
             rewound: None,
@@ -181,11 +181,8 @@ impl Cluster {
         &self.invariants.shadow
     }
 
-    #[expect(deprecated, reason = "the released fields keep their meaning")]
     pub(super) fn final_counts(&self) -> ClientCounts {
-        let SharedState { phase, ref counts, alarm_is_active: needs_relief, .. } = self.shared;
-        let (healed, quiet) = (phase.is_healed(), phase.is_quiet());
-        ClientCounts { healed, quiet, needs_relief, ..counts.clone() }
+        self.shared.counts.clone()
     }
 
     pub(crate) fn record_fault(&mut self, at: WorldTime, fault: Value) {
@@ -451,9 +448,8 @@ impl System for Cluster {
         let allowed =
             self.is_member(node) && self.shadow().may_damage_now(node, files, asked, at_rest);
         let disk = view.disk(node).filter(|_| allowed)?;
-        let has_witness = files == FileKind::Log && self.schedule.format > FORMAT_WITH_ONE_QUEUE;
         let mut parts = exposed(disk, files);
-        parts.extend(witness_copy(disk).filter(|_| has_witness));
+        parts.extend(witness_copy(disk).filter(|_| files == FileKind::Log));
         Some(parts)
     }
 
@@ -463,8 +459,7 @@ impl System for Cluster {
         files: FileKind,
         view: &View<'_, Cluster>,
     ) -> Option<Vec<Exposed>> {
-        let is_offered = files == FileKind::Log && self.schedule.format > FORMAT_WITH_ONE_QUEUE;
-        view.disk(node).filter(|_| is_offered).map(followed_batches)
+        view.disk(node).filter(|_| files == FileKind::Log).map(followed_batches)
     }
 
     fn message_kind(&self, message: &Message) -> &'static str {

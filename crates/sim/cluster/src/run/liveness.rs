@@ -29,7 +29,7 @@ use super::{PhaseResult, Stopped, quiet_phases};
 use crate::check_exceptions::Exception;
 use crate::nodes::{ClusterNode, to_node};
 use crate::run_phase::Phase;
-use crate::schedule::{DiskPart, FORMAT_WITHOUT_SHORT_RUNS, Schedule};
+use crate::schedule::{DiskPart, Schedule};
 
 /// A run with this much time of faults is a long one.
 const LONG_RUN: Nanos = Nanos::from_secs(4);
@@ -117,7 +117,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
 /// A short run goes on as soon as they have.
 fn let_clients_work(world: &mut World<Cluster>, schedule: &Schedule) -> Result<(), Stopped> {
     let end = world.now() + MIN_RECOVERY;
-    if schedule.format <= FORMAT_WITHOUT_SHORT_RUNS || schedule.phases.heal_at >= LONG_RUN {
+    if schedule.phases.heal_at >= LONG_RUN {
         return world.run_until(end);
     }
     while world.now() < end && !have_clients_worked(world) {
@@ -134,7 +134,7 @@ fn have_clients_worked(world: &World<Cluster>) -> bool {
 
 /// Lets the schedule's disk hang, if the others can do without its member, which counts as absent.
 fn hang_disk(world: &mut World<Cluster>, schedule: &Schedule) -> Option<NodeId> {
-    let plan = schedule.hung_disk()?;
+    let plan = schedule.aftermath.hung_disk?;
     let leader = leader(world).map(|leader| to_node(leader.view().id));
     let node = leader.filter(|_| plan.prefers_leader).unwrap_or(plan.node);
     let system = world.system();

@@ -40,7 +40,7 @@ impl Outsiders {
         let mut outsiders = Outsiders::default();
         for node in absent {
             let stays_down = schedule.phases.stay_down && world.view().node(*node).is_none();
-            let links = schedule.links_cut_without(*node);
+            let links = schedule.aftermath.links_cut_without(*node);
             if !stays_down && !links.is_empty() {
                 outsiders.nodes.push(*node);
                 outsiders.cut.extend(links);

@@ -11,7 +11,7 @@ use quorate_raft::Role;
 use super::engine_adapter::Cluster;
 use super::member_progress::running;
 use crate::invariants::RELY_ON_READ_LEASE;
-use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
+use crate::schedule::Schedule;
 
 /// A lease is shorter than an election timeout, by a clock that runs at half speed at least.
 const MAX_LEASE_TIMEOUTS: u64 = 2;
@@ -20,10 +20,7 @@ const MAX_LEASE_TIMEOUTS: u64 = 2;
 pub(super) fn explains(breach: &Breach, world: &World<Cluster>, schedule: &Schedule) -> bool {
     let stated = schedule.cluster.lease.as_ref().map(|lease| lease.clock_drift_ppm);
     let drift_is_as_stated = schedule.drift_bound().is_some_and(|drift| Some(drift) <= stated);
-    if schedule.format <= FORMAT_WITHOUT_COMPONENTS
-        || !drift_is_as_stated
-        || !RELY_ON_READ_LEASE.contains(&breach.invariant)
-    {
+    if !drift_is_as_stated || !RELY_ON_READ_LEASE.contains(&breach.invariant) {
         return false;
     }
     // A lease does no harm before a successor has begun a later term.

@@ -1,55 +1,101 @@
-//! How far damage may go, and what stays wrong with a cluster after its faults. From
-//! format 8 on this follows from the seed, like the [limit on a step's work](super::work_per_step).
+//! How far damage may go, and what stays wrong with a cluster after its faults.
 
-use quorate_engine::{NodeId, Stream};
+use quorate_engine::NodeId;
+use serde::{Deserialize, Serialize};
 
-use super::FORMAT_WITH_ONE_QUEUE;
+/// What the faults may leave behind. By default that is nothing which a cluster has to overcome.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Aftermath {
+    /// Whether damage may hit any number of members. Otherwise it leaves a quorum of disks alone,
+    /// so that the cluster has to recover.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unlimited_damage: bool,
+    /// Whether removed members stop, as servers do. Otherwise they keep sending.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub removed_members_stop: bool,
+    /// The disk that hangs once the faults are over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hung_disk: Option<HungDisk>,
+    /// The members that run half connected if they are [absent](super::Phases::absent). All other
+    /// absent members are down.
+    #[serde(rename = "outsider", skip_serializing_if = "Vec::is_empty")]
+    pub outsiders: Vec<Outsider>,
+}
 
-/// The share of runs in which damage may hit any number of members.
-const UNLIMITED_DAMAGE_SHARE: u32 = 400_000;
-/// The share of runs in which removed members stop, as servers do. In the others they keep sending.
-const STOPPING_SHARE: u32 = 500_000;
-/// The share of absent members that are half connected, and not down.
-const OUTSIDER_SHARE: u32 = 600_000;
-const HALF: u32 = 500_000;
+/// A disk that hangs, as far as the others are a quorum without its member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HungDisk {
+    /// Whether it is the leader's disk, if there is a leader.
+    pub prefers_leader: bool,
+    /// Whose disk it is otherwise.
+    pub node: NodeId,
+    /// What hangs.
+    pub part: DiskPart,
+}
 
-impl super::Schedule {
-    /// Whether damage leaves a quorum of disks alone, so that the cluster has to recover.
-    pub(crate) fn spares_a_quorum(&self) -> bool {
-        !self.happens("unlimited-damage", UNLIMITED_DAMAGE_SHARE)
+/// A part of a member's disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum DiskPart {
+    /// All writes.
+    BothQueues,
+    /// All writes but those of the log.
+    StoreQueue,
+    /// The reads that the page cache does not answer.
+    Reads,
+}
+
+/// A member that is half connected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Outsider {
+    /// The member.
+    pub node: NodeId,
+    /// The senders and receivers of its links that are cut.
+    pub cut: Vec<(NodeId, NodeId)>,
+}
+
+impl Aftermath {
+    /// The links that are cut while this member is absent. If there are none, it is down.
+    pub(crate) fn links_cut_without(&self, node: NodeId) -> &[(NodeId, NodeId)] {
+        self.outsiders.iter().find(|it| it.node == node).map_or(&[], |it| &it.cut)
     }
 
-    pub(crate) fn removed_members_stop(&self) -> bool {
-        self.happens("removed-members-stop", STOPPING_SHARE)
-    }
-
-    /// The senders and receivers of the links that are cut while this member is
-    /// [absent](super::Phases::absent). If there are none, it is down.
-    pub(crate) fn links_cut_without(&self, node: NodeId) -> Vec<(NodeId, NodeId)> {
-        let mut stream = Stream::new(self.settings_seed(), "generate/outsider", node.0.into(), 0);
-        if self.format <= FORMAT_WITH_ONE_QUEUE || !stream.chance(OUTSIDER_SHARE) {
-            return Vec::new();
+    /// Forgets the last of the members and spares.
+    pub(crate) fn remove_node(&mut self, gone: NodeId) {
+        if let Some(hung) = &mut self.hung_disk {
+            hung.node.0 %= gone.0;
         }
-        let shape = stream.below(4);
-        let mut links = Vec::new();
-        for peer in (0..self.cluster.member_nodes()).map(NodeId).filter(|peer| *peer != node) {
-            let is_chosen = stream.chance(HALF);
-            let (is_mute, is_deaf) = match shape {
-                // It hears nobody, and stands for election again and again.
-                0 => (false, true),
-                // Nobody hears it, and it takes the leader's entries without acknowledging them.
-                1 => (true, false),
-                2 => (is_chosen, is_chosen),
-                _ => (is_chosen, stream.chance(HALF)),
-            };
-            links.extend(is_mute.then_some((node, peer)));
-            links.extend(is_deaf.then_some((peer, node)));
-        }
-        links
+        self.outsiders.retain_mut(|outsider| {
+            outsider.cut.retain(|(from, to)| *from != gone && *to != gone);
+            !outsider.cut.is_empty()
+        });
     }
 
-    fn happens(&self, what: &str, share: u32) -> bool {
-        let mut stream = Stream::new(self.settings_seed(), &format!("generate/{what}"), 0, 0);
-        self.format > FORMAT_WITH_ONE_QUEUE && stream.chance(share)
+    /// `nodes` is the number of members and spares.
+    pub(super) fn check(&self, nodes: u32) -> Result<(), String> {
+        let mut named = Vec::from_iter(self.hung_disk.map(|hung| hung.node));
+        for &Outsider { node, ref cut } in &self.outsiders {
+            named.push(node);
+            for &(from, to) in cut {
+                if (from == node) == (to == node) {
+                    return Err(format!(
+                        "aftermath.outsider: the link from {from} to {to} does not connect {node} \
+                         with another member: name {node} at one of its ends"
+                    ));
+                }
+                named.extend([from, to]);
+            }
+        }
+        match named.into_iter().find(|node| node.0 >= nodes) {
+            Some(node) => Err(format!(
+                "aftermath names {node}, but members and spares are n0 to n{}",
+                nodes - 1
+            )),
+            None => Ok(()),
+        }
     }
 }

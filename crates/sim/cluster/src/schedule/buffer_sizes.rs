@@ -1,108 +1,139 @@
-//! Varies each member's buffers, queues and background work. Like the [step
-//! limit](super::work_per_step) they follow from the seed, so a change needs a new format.
+//! The sizes of each member's buffers, queues and steps of background work.
+//!
+//! The usual ones follow from the size of the log's files. They are so small that a short run closes
+//! segments, merges them, and reads them from the disk. A [`Tuning`] gives a member its own.
 
-use quorate_engine::quantity::Within;
-use quorate_engine::{Nanos, NodeId, Stream};
+use quorate_engine::{Nanos, NodeId};
 use quorate_member::Config;
+use quorate_mvcc::{StoreOptions, WatchOptions};
+use serde::{Deserialize, Serialize};
 
-use super::{FORMAT_WITHOUT_HOLDS, FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule};
+use super::{ClusterPlan, MAX_DELAY, Schedule};
 
-/// The share of runs with tuned members, and the share of such a member's settings that vary.
-const TUNED_SHARE: u32 = 500_000;
-const DRAWN_SHARE: u32 = 500_000;
-const BACKGROUND_DELAY: Within<Nanos> = Within::new(Nanos::from_millis(5), Nanos::from_millis(160));
-
-impl Schedule {
-    /// Whether members have settings of their own.
-    pub(crate) fn is_tuned(&self) -> bool {
-        self.format > FORMAT_WITHOUT_STEPS && self.tuning_stream(0, NodeId(0)).chance(TUNED_SHARE)
-    }
-
-    /// Draws each size independently over orders of magnitude, so that any buffer may fill first.
-    pub(crate) fn tune(&self, node: NodeId, damages_disks: bool, config: &mut Config) {
-        self.draw_sizes(node, config);
-        // A run's few keys would always be in memory, where rot cannot reach them.
-        let may_be_cold = self.format > FORMAT_WITHOUT_HOLDS && damages_disks;
-        if may_be_cold && self.tuning_stream(3, node).chance(DRAWN_SHARE) {
-            (config.store.cache_bytes, config.store.flush_bytes) = (0, 64);
-        }
-    }
-
-    fn draw_sizes(&self, node: NodeId, config: &mut Config) {
-        if !self.is_tuned() {
-            return;
-        }
-        let mut stream = self.tuning_stream(1, node);
-        let mut draw = |usual: u32, min: u32, max: u32| {
-            let drawn = Within::new(min, max.max(min)).draw_magnitude(&mut stream);
-            if stream.chance(DRAWN_SHARE) { drawn } else { usual }
-        };
-        let Config { store, watches, .. } = config;
-        store.flush_bytes = draw(store.flush_bytes, store.flush_bytes / 4, store.segment_bytes * 2);
-        store.cache_bytes = draw(store.cache_bytes as u32, 512, 32 << 10) as usize;
-        watches.response_bytes = draw(watches.response_bytes as u32, 64, 4 << 10) as usize;
-        watches.let_in_at_once = draw(watches.let_in_at_once as u32, 2, 8) as usize;
-
-        // These set the pace of work that has to end within the run, so they shrink only a little.
-        let mut pace = |usual: u32, min: u32| draw(usual, min.max(usual / 4), usual * 8);
-        store.changes_a_step = pace(store.changes_a_step as u32, 16) as usize;
-        watches.read_bytes = pace(watches.read_bytes as u32, 256).into();
-        watches.gathered_events = pace(watches.gathered_events as u32, 1) as usize;
-        config.chunk_bytes = pace(config.chunk_bytes, 256);
-        config.snapshot_bytes /= u64::from(draw(1, 2, 8));
-
-        // Only a schedule with limits of its own lets members refuse requests as too many.
-        if self.cluster.limits != LimitsPlan::default() {
-            config.max_waiting_requests = draw(config.max_waiting_requests as u32, 4, 12) as usize;
-            config.max_unwritten_bytes =
-                draw(config.max_unwritten_bytes as u32, 256, 4 << 10).into();
-        }
-    }
-
+/// One member's own settings. A size that is left out is the usual one; [`Config`] describes each.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Tuning {
+    /// The store's write buffer.
+    pub flush_bytes: Option<u32>,
+    /// The store's cache.
+    pub cache_bytes: Option<u32>,
+    /// The changes in one step of the store's background work.
+    pub changes_a_step: Option<u32>,
+    /// The size of a response to a watch.
+    pub watch_response_bytes: Option<u32>,
+    /// The watches that begin to catch up at once.
+    pub watches_let_in_at_once: Option<u32>,
+    /// What a lagging watch reads in one step.
+    pub watch_read_bytes: Option<u32>,
+    /// The events that a watch gathers in one step.
+    pub watch_gathered_events: Option<u32>,
+    /// The size of a chunk of a snapshot.
+    pub chunk_bytes: Option<u32>,
+    /// The size of the log that brings a snapshot.
+    pub snapshot_bytes: Option<u64>,
+    /// The requests that may wait.
+    pub max_waiting_requests: Option<u32>,
+    /// The bytes that may wait for the disk.
+    pub max_unwritten_bytes: Option<u32>,
     /// The extra delay of compaction, hash and watch steps during faults, so that the next request
     /// or fault finds that work half done.
-    pub(crate) fn background_delay(&self, node: NodeId) -> Nanos {
-        let mut stream = self.tuning_stream(2, node);
-        let is_late = self.is_tuned() && stream.chance(DRAWN_SHARE);
-        if is_late { BACKGROUND_DELAY.draw_magnitude(&mut stream) } else { Nanos::ZERO }
+    #[serde(rename = "background_delay_ns")]
+    pub background_delay: Option<Nanos>,
+}
+
+/// The size of the store's files, for a given size of the log's files.
+pub fn store_segment_bytes(wal_segment_bytes: u64) -> u64 {
+    wal_segment_bytes / 4
+}
+
+impl Schedule {
+    /// Sets the sizes of a member.
+    pub(crate) fn set_sizes(&self, node: NodeId, config: &mut Config) {
+        self.cluster.set_usual_sizes(config);
+        if let Some(tuning) = self.tunings.get(node.index()) {
+            tuning.set_sizes(config);
+        }
     }
 
-    fn tuning_stream(&self, purpose: u64, node: NodeId) -> Stream {
-        Stream::new(self.settings_seed(), "generate/tuning", purpose, node.0.into())
+    /// See [`Tuning::background_delay`].
+    pub(crate) fn background_delay(&self, node: NodeId) -> Nanos {
+        let tuning = self.tunings.get(node.index());
+        tuning.and_then(|tuning| tuning.background_delay).unwrap_or(Nanos::ZERO)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use quorate_engine::Seed;
+impl ClusterPlan {
+    /// The items in one step of background work. They are so few that even a small store needs
+    /// several steps, and other events come in between.
+    pub(crate) fn items_per_step(&self) -> usize {
+        (self.wal_segment_bytes / 4096).max(1) as usize
+    }
 
-    use super::*;
-    use crate::nodes::member_settings::config;
-    use crate::schedule::fixture::three_members;
-
-    /// The settings of two members under each of many seeds.
-    fn configs(format: u32, limits: LimitsPlan) -> Vec<[Config; 2]> {
-        let mut schedule = three_members();
-        (schedule.format, schedule.cluster.limits) = (format, limits);
-        let of_seed = |seed| {
-            schedule.seed = Seed(seed);
-            [0, 1].map(|node| config(&schedule, NodeId(node), true, 0))
+    pub(super) fn set_usual_sizes(&self, config: &mut Config) {
+        let log_bytes = self.wal_segment_bytes;
+        let segment_bytes = store_segment_bytes(log_bytes) as u32;
+        config.store = StoreOptions {
+            segment_bytes,
+            flush_bytes: segment_bytes / 16,
+            cache_bytes: segment_bytes as usize / 8,
+            // A merge step handles a quarter as many, and the merge has to finish within a run.
+            changes_a_step: 16 * self.items_per_step(),
         };
-        (0..100).map(of_seed).collect()
+        config.watches = WatchOptions {
+            read_bytes: log_bytes / 16,
+            gathered_events: self.items_per_step(),
+            response_bytes: (log_bytes / 64) as usize,
+            let_in_at_once: 1,
+        };
+        config.chunk_bytes = (log_bytes / 16).max(64) as u32;
+        config.snapshot_bytes = log_bytes * 4;
+    }
+}
+
+impl Tuning {
+    fn set_sizes(&self, config: &mut Config) {
+        let count = |own: Option<u32>, usual: usize| own.map_or(usual, |own| own as usize);
+        let Config { store, watches, .. } = config;
+        store.flush_bytes = self.flush_bytes.unwrap_or(store.flush_bytes);
+        store.cache_bytes = count(self.cache_bytes, store.cache_bytes);
+        store.changes_a_step = count(self.changes_a_step, store.changes_a_step);
+        watches.response_bytes = count(self.watch_response_bytes, watches.response_bytes);
+        watches.let_in_at_once = count(self.watches_let_in_at_once, watches.let_in_at_once);
+        watches.read_bytes = self.watch_read_bytes.map_or(watches.read_bytes, u64::from);
+        watches.gathered_events = count(self.watch_gathered_events, watches.gathered_events);
+        config.chunk_bytes = self.chunk_bytes.unwrap_or(config.chunk_bytes);
+        config.snapshot_bytes = self.snapshot_bytes.unwrap_or(config.snapshot_bytes);
+        config.max_waiting_requests = count(self.max_waiting_requests, config.max_waiting_requests);
+        config.max_unwritten_bytes =
+            self.max_unwritten_bytes.map_or(config.max_unwritten_bytes, u64::from);
     }
 
-    #[test]
-    fn members_differ_from_format_3_on() {
-        let differ = |[one, other]: &[Config; 2]| one.store != other.store;
-        assert!(configs(3, LimitsPlan::default()).iter().any(differ));
-        assert!(!configs(2, LimitsPlan::default()).iter().any(differ));
-    }
-
-    #[test]
-    fn queues_are_short_only_in_schedules_with_limits() {
-        let is_short = |[one, _]: &[Config; 2]| one.max_waiting_requests < 100;
-        let limits = LimitsPlan { inflight_messages: 2, ..LimitsPlan::default() };
-        assert!(configs(3, limits).iter().any(is_short));
-        assert!(!configs(3, LimitsPlan::default()).iter().any(is_short));
+    pub(super) fn check(&self) -> Result<(), String> {
+        // With smaller steps and chunks, the work would not end within a run.
+        for (name, size, least) in [
+            ("flush_bytes", self.flush_bytes, 1),
+            ("changes_a_step", self.changes_a_step, 16),
+            ("watch_response_bytes", self.watch_response_bytes, 1),
+            ("watches_let_in_at_once", self.watches_let_in_at_once, 1),
+            ("watch_read_bytes", self.watch_read_bytes, 256),
+            ("watch_gathered_events", self.watch_gathered_events, 1),
+            ("chunk_bytes", self.chunk_bytes, 256),
+            ("max_waiting_requests", self.max_waiting_requests, 1),
+            ("max_unwritten_bytes", self.max_unwritten_bytes, 1),
+        ] {
+            if let Some(size) = size.filter(|size| *size < least) {
+                return Err(format!("tuning.{name} of {size} is too small: give at least {least}"));
+            }
+        }
+        if self.snapshot_bytes == Some(0) {
+            return Err("tuning.snapshot_bytes of 0 is too small: give at least 1".into());
+        }
+        match self.background_delay.filter(|delay| *delay > MAX_DELAY) {
+            Some(delay) => Err(format!(
+                "tuning.background_delay_ns of {delay} is too long: give at most {MAX_DELAY}"
+            )),
+            None => Ok(()),
+        }
     }
 }

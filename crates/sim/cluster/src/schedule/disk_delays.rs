@@ -1,47 +1,75 @@
-//! How the parts of a member's disk are delayed, each by itself. From format 8 on this follows from
-//! the seed, like the [limit on a step's work](super::work_per_step).
+//! How the parts of a member's disk are delayed, each by itself.
 
-use quorate_engine::quantity::Within;
+use quorate_engine::quantity::{Ppm, Within};
 use quorate_engine::{Nanos, Stream};
+use serde::{Deserialize, Serialize};
 
-/// The last format in which a disk has one queue.
-pub(crate) const FORMAT_WITH_ONE_QUEUE: u32 = 7;
+use super::{MAX_DELAY, MIN_TIMEOUT};
 
-/// The share of runs whose driver has one queue and makes no reads, like one written for 0.6.0.
-const ONE_QUEUE_SHARE: u32 = 100_000;
-
-const NEVER: Delays = Delays { share: 0, longest: Nanos::ZERO };
-/// A few messages pass during such a delay.
-const SLOW: Delays = Delays { share: 500_000, longest: Nanos::from_millis(40) };
-/// Elections, snapshots and restarts pass during this one.
-const HANGS: Delays = Delays { share: 50_000, longest: Nanos::from_secs(3) };
-/// The log has far more batches, and clients get nothing done while a quorum's are delayed.
-const LOG_HANGS: Delays = Delays { share: 10_000, longest: Nanos::from_millis(400) };
-/// Most reads are the scrubbers', so a range seldom meets one that hangs unless many do.
-const READS_HANG: Delays = Delays { share: 100_000, longest: Nanos::from_secs(2) };
-const SLOW_READS: Delays = Delays { share: 800_000, longest: Nanos::from_millis(20) };
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct DiskDelays {
-    pub(crate) log: Delays,
-    pub(crate) store: Delays,
-    pub(crate) reads: Delays,
+/// The delays of each member's disk while faults strike. By default there are none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct DiskDelays {
+    /// Those of the log's queue.
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub log: Delays,
+    /// Those of the store's queue.
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub store: Delays,
+    /// Those of the reads that the page cache does not answer.
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub reads: Delays,
     /// The share of reads that the page cache answers, in parts per million.
-    pub(crate) cached_share: u32,
+    #[serde(rename = "cached_ppm")]
+    pub cached_share: u32,
 }
 
-/// The share of batches that are delayed while faults strike, in parts per million, and for how
-/// long at most.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Delays {
-    share: u32,
-    longest: Nanos,
+/// The delays of one part of a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Delays {
+    /// The share of batches that are delayed, in parts per million.
+    #[serde(rename = "share_ppm")]
+    pub share: u32,
+    /// The longest delay.
+    #[serde(rename = "longest_ns")]
+    pub longest: Nanos,
+}
+
+impl Default for DiskDelays {
+    fn default() -> DiskDelays {
+        let none = Delays::default();
+        DiskDelays { log: none, store: none, reads: none, cached_share: Ppm::ALL.0 }
+    }
+}
+
+impl Default for Delays {
+    fn default() -> Delays {
+        Delays { share: 0, longest: Nanos::ZERO }
+    }
 }
 
 impl DiskDelays {
-    pub(super) fn are_none(self) -> bool {
-        [self.log, self.store, self.reads].iter().all(|delays| delays.share == 0)
+    pub(super) fn check(self) -> Result<(), String> {
+        let parts = [("log", self.log), ("store", self.store), ("reads", self.reads)];
+        for (part, Delays { share, longest }) in parts {
+            check_share(&format!("{part}.share_ppm"), share)?;
+            if share > 0 && !(MIN_TIMEOUT..=MAX_DELAY).contains(&longest) {
+                return Err(format!(
+                    "disk_delays.{part}.longest_ns of {longest} is impossible: give {MIN_TIMEOUT} \
+                     to {MAX_DELAY}"
+                ));
+            }
+        }
+        check_share("cached_ppm", self.cached_share)
     }
+}
+
+fn check_share(name: &str, share: u32) -> Result<(), String> {
+    if share > Ppm::ALL.0 {
+        return Err(format!("disk_delays.{name} of {share} is no share: give at most 1000000"));
+    }
+    Ok(())
 }
 
 impl Delays {
@@ -51,19 +79,5 @@ impl Delays {
         }
         let shortest = Nanos::from_nanos(self.longest.as_nanos() / 64);
         Within::new(shortest, self.longest).draw_magnitude(stream)
-    }
-}
-
-impl super::Schedule {
-    /// `None` if members have one queue.
-    pub(crate) fn disk_delays(&self) -> Option<DiskDelays> {
-        let mut stream = Stream::new(self.settings_seed(), "generate/disk-delays", 0, 0);
-        let is_modern = self.format > FORMAT_WITH_ONE_QUEUE && !stream.chance(ONE_QUEUE_SHARE);
-        is_modern.then(|| DiskDelays {
-            log: *stream.pick(&[NEVER, NEVER, NEVER, LOG_HANGS]),
-            store: *stream.pick(&[NEVER, SLOW, HANGS]),
-            reads: *stream.pick(&[NEVER, SLOW_READS, READS_HANG]),
-            cached_share: *stream.pick(&[0, 500_000, 900_000, 1_000_000]),
-        })
     }
 }

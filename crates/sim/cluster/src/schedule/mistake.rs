@@ -87,6 +87,6 @@ impl fmt::Display for Mistake {
 impl super::Schedule {
     /// The mistake that is planted in this run's members.
     pub fn mistake(&self) -> Option<Mistake> {
-        Mistake::split(&self.scenario).1.filter(|_| self.format > super::FORMAT_WITHOUT_SHORT_RUNS)
+        Mistake::split(&self.scenario).1
     }
 }

@@ -12,11 +12,12 @@ mod disk_delays;
 mod fault_trigger;
 #[cfg(test)]
 pub(crate) mod fixture;
+mod formats;
 #[doc(hidden)]
 pub mod holds;
-mod hung_disk;
 mod message_kind;
 mod mistake;
+mod odds;
 mod quiet_cluster;
 pub(crate) mod steering;
 #[doc(hidden)]
@@ -33,13 +34,15 @@ mod watches;
 
 use std::collections::BTreeMap;
 
+pub use aftermath::{Aftermath, DiskPart, HungDisk, Outsider};
 pub use auth::{AuthAction, Keys, Permits};
+pub use buffer_sizes::{Tuning, store_segment_bytes};
 use cluster_config::MAX_DRIFT_PPM;
 pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
-pub(crate) use disk_delays::{DiskDelays, FORMAT_WITH_ONE_QUEUE};
+pub use disk_delays::{Delays, DiskDelays};
 pub use fault_trigger::Moment;
+pub use formats::Format;
 use holds::{HELD, STATES, held_input};
-pub(crate) use hung_disk::{DiskPart, FORMAT_WITHOUT_HUNG_DISKS};
 pub use key::Key;
 pub use kv::{Action, ClientPlan, Keeps, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
@@ -49,6 +52,8 @@ pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan
 #[doc(hidden)]
 pub use message_kind::MessageKind;
 pub use mistake::Mistake;
+#[doc(hidden)]
+pub use odds::{Odds, Pace};
 use quorate_engine::{
     DiskConfig, DriftPpm, Fault, Nanos, NetworkConfig, NodeId, NoiseSeed, ScheduledFault, Seed,
     SignedNanos, Stream, WorldTime,
@@ -59,45 +64,35 @@ use serde::{Deserialize, Serialize};
 pub use steering::{Intervention, Steered};
 use syntax::Word;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
-pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
+pub use work_per_step::StepsPlan;
 
-use crate::component_drills::Drills;
-
-/// The version of the schedule format. A change of meaning raises it.
-///
-/// Format 2 added spares, the operator, snapshots, limits and leases. In format 3 the seed also
-/// draws a limit for the members' steps, and the sizes of each member's buffers and queues. In
-/// format 4 it also draws a disk that hangs. Format 5 has holds, limited steps in more runs, and
-/// stores without a cache. Format 6 has drills of single components, and more kinds of requests. In
-/// format 7 the seed's draws also depend on the scenario's name, and a short run ends its recovery
-/// once that is shown. In format 8 a disk has two queues, reads take time, and the seed draws the
-/// delays of each. It also draws half-connected members, and whether damage spares a quorum.
-pub const FORMAT: u32 = 8;
-pub(crate) const FORMAT_WITHOUT_SHORT_RUNS: u32 = 6;
-pub(crate) const FORMAT_WITHOUT_COMPONENTS: u32 = 5;
-const FORMAT_WITHOUT_HOLDS: u32 = 4;
-/// The oldest format that is still read.
-pub const OLDEST_FORMAT: u32 = 1;
+use crate::component_drills::{Drills, check_component};
 
 /// The shortest time that a time-out, a heartbeat or a retry may take.
 #[doc(hidden)]
 pub const MIN_TIMEOUT: Nanos = Nanos::from_micros(1);
+/// The longest delay of a disk, or of a member's work.
+#[doc(hidden)]
+pub const MAX_DELAY: Nanos = Nanos::from_secs(3_600);
 /// The sizes that a log file may have, in bytes.
 #[doc(hidden)]
 pub const WAL_SEGMENT_BYTES: std::ops::RangeInclusive<u64> = 4 << 10..=1 << 30;
 
 /// All entries of one run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(remote = "Self", deny_unknown_fields)]
 pub struct Schedule {
-    /// [`FORMAT`], or an older one that is still read.
-    pub format: u32,
+    /// [`Format::PRESENT`]: a file of an older one is translated when it is read.
+    pub format: Format,
     /// The scenario that it was generated from.
     pub scenario: String,
     /// The seed that it was generated from.
     pub seed: Seed,
     /// The seed for the randomness of the network and the disks.
     pub noise_seed: Seed,
+    /// The component that the drills are of. Without one, a run has only drills of recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub component: Option<String>,
     /// The cluster and its limits.
     pub cluster: ClusterPlan,
     /// The phases of the run.
@@ -111,6 +106,18 @@ pub struct Schedule {
     /// The disks' speed without faults.
     #[serde(default)]
     pub disk: DiskConfig,
+    /// The delays of the members' disks, and their page cache.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub disk_delays: DiskDelays,
+    /// The limit on a member's work per step. Without it a step may do any work, in no time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub steps: Option<StepsPlan>,
+    /// What the faults may leave behind.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub aftermath: Aftermath,
+    /// The own settings of members and spares; a node without an entry has the usual ones.
+    #[serde(default, rename = "tuning", skip_serializing_if = "Vec::is_empty")]
+    pub tunings: Vec<Tuning>,
     /// The clocks of members and spares; a node without an entry has a perfect clock.
     #[serde(default, rename = "clock")]
     pub clocks: Vec<ClockPlan>,
@@ -176,13 +183,29 @@ impl Schedule {
     /// # Errors
     /// Names the first invalid entry, and the valid values.
     pub fn check(&self) -> Result<(), String> {
-        let plan = &self.cluster;
         let name = &self.scenario;
         if !is_name(name) {
             return Err(format!(
                 "'{name}' is not a valid scenario name: use letters, digits, '-' and '_'"
             ));
         }
+        self.check_cluster()?;
+        self.check_variations()?;
+        if let Some(watcher) = self.watchers.iter().find(|watcher| watcher.watches.len() > 99) {
+            let watches = watcher.watches.len();
+            return Err(format!("a watcher has {watches} watches: at most 99 are possible"));
+        }
+        if let Some(at) = self.lockers.iter().position(|locker| locker.turns.is_empty()) {
+            return Err(format!("locker {at} has no turns: give it one at least"));
+        }
+        self.faults.iter().try_for_each(check_names)?;
+        self.check_faults_at_rest()?;
+        self.check_operator()
+    }
+
+    /// Checks the numbers of nodes, and the limits that all members keep.
+    fn check_cluster(&self) -> Result<(), String> {
+        let plan = &self.cluster;
         let too_many = plan.members > 99 || plan.spares > 99 || self.clients.len() > 999;
         if plan.members == 0 || too_many {
             let clients = self.clients.len();
@@ -199,17 +222,23 @@ impl Schedule {
                 plan.member_nodes()
             ));
         }
-        plan.check()?;
-        if let Some(watcher) = self.watchers.iter().find(|watcher| watcher.watches.len() > 99) {
-            let watches = watcher.watches.len();
-            return Err(format!("a watcher has {watches} watches: at most 99 are possible"));
+        plan.check()
+    }
+
+    /// Checks the fields that [`Odds`] draw.
+    fn check_variations(&self) -> Result<(), String> {
+        let nodes = self.cluster.member_nodes();
+        if self.tunings.len() > nodes as usize {
+            let tunings = self.tunings.len();
+            return Err(format!(
+                "there are {tunings} tunings for {nodes} members and spares: one each is enough"
+            ));
         }
-        if let Some(at) = self.lockers.iter().position(|locker| locker.turns.is_empty()) {
-            return Err(format!("locker {at} has no turns: give it one at least"));
-        }
-        self.faults.iter().try_for_each(check_names)?;
-        self.check_faults_at_rest()?;
-        self.check_operator()
+        self.tunings.iter().try_for_each(Tuning::check)?;
+        self.steps.map_or(Ok(()), StepsPlan::check)?;
+        self.disk_delays.check()?;
+        self.aftermath.check(nodes)?;
+        self.component.as_deref().map_or(Ok(()), check_component)
     }
 
     /// Checks that the faults at rest are of a kind that can strike then, and that they hit
@@ -262,25 +291,10 @@ impl Schedule {
     /// The drills of a single component that come before the cluster starts.
     #[doc(hidden)]
     pub fn component_drills(&self) -> Drills {
-        let count = if self.format > FORMAT_WITHOUT_COMPONENTS { self.phases.drills } else { 0 };
-        // Scenarios begin with different components, so that together they soon have had them all.
-        let first = self.scenario_seed(Seed(0)).0;
         // A schedule does not list a drill's steps. They shrink once nothing else is left of it.
         let shrinks = self.faults.is_empty()
             && self.clients.iter().all(|client| client.operations.is_empty());
-        Drills { turn: first.wrapping_add(self.seed.0), seed: self.noise_seed.0, count, shrinks }
-    }
-
-    /// The seed of the settings that have no field.
-    fn settings_seed(&self) -> NoiseSeed {
-        NoiseSeed(self.scenario_seed(self.seed).0)
-    }
-
-    fn scenario_seed(&self, seed: Seed) -> Seed {
-        match self.format > FORMAT_WITHOUT_SHORT_RUNS {
-            true => seed_of_scenario(&self.scenario, seed),
-            false => seed,
-        }
+        Drills::new(self.component.as_deref(), self.noise_seed.0, self.phases.drills, shrinks)
     }
 
     /// Whether the contents of a disk may change by themselves, or be read wrongly.
@@ -394,7 +408,7 @@ pub struct Phases {
     pub event_budget: u64,
     /// Members that stay down at first when the faults are over, as far as the others are a quorum
     /// without them. The cluster has to be live all the same, and again once they have returned.
-    /// From format 8 on, the seed lets some of them run half connected instead.
+    /// [Some of them](Aftermath::outsiders) run half connected instead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<NodeId>,
     /// Whether members that are down at `heal_at` stay absent in preference to `absent`, so that
@@ -422,12 +436,12 @@ pub struct Phases {
     pub at_rest: Vec<Fault>,
     /// The number of component drills. It is also the maximum number of recovery drills: trial
     /// recoveries on a copy of a member's disk, soon after a rare event in its log.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub drills: u32,
 }
 
-fn is_zero(count: &u32) -> bool {
-    *count == 0
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// How long clients handle alarms in each interval. It exceeds their backoff after a refusal.

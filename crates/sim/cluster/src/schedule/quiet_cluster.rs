@@ -3,7 +3,8 @@
 use quorate_engine::{DiskConfig, Nanos, NetworkConfig, Seed};
 
 use super::{
-    ClusterPlan, FORMAT, Floors, LimitsPlan, OperatorPlan, Phases, Schedule, SnapshotPlan,
+    Aftermath, ClusterPlan, DiskDelays, Floors, Format, LimitsPlan, OperatorPlan, Phases, Schedule,
+    SnapshotPlan,
 };
 
 /// Enough for a dozen elections. Each intervention runs all of it again.
@@ -13,8 +14,9 @@ impl Schedule {
     /// Three members and two spares with a scenario's default settings, and no clients or faults.
     #[doc(hidden)]
     pub fn quiet(scenario: &str) -> Schedule {
-        let mut all = (1..).map(|seed| with_seed(scenario, Seed(seed)));
-        let mut schedule = all.find(draws_no_trouble).expect("one seed in a few hundred is such");
+        let mut schedule = without_entries(scenario);
+        // A person may damage any disk.
+        schedule.aftermath.unlimited_damage = true;
         schedule.phases.heal_at = TIME_TO_STEER;
         // Every share of the runs has this seed, so the tie to the proof follows this one too.
         schedule.noise_seed = Seed(0);
@@ -22,20 +24,12 @@ impl Schedule {
     }
 }
 
-/// The seed also draws delays and limits, which have no field.
-fn draws_no_trouble(schedule: &Schedule) -> bool {
-    schedule.disk_delays().is_some_and(|delays| delays.are_none())
-        && schedule.hung_disk().is_none()
-        && schedule.steps().is_none()
-        && !schedule.is_tuned()
-        && !schedule.spares_a_quorum()
-}
-
-pub(super) fn with_seed(scenario: &str, seed: Seed) -> Schedule {
+pub(super) fn without_entries(scenario: &str) -> Schedule {
     Schedule {
-        format: FORMAT,
+        format: Format::PRESENT,
         scenario: scenario.to_owned(),
-        seed,
+        seed: Seed(1),
+        component: None,
         noise_seed: Seed(1),
         cluster: ClusterPlan {
             members: 3,
@@ -70,6 +64,10 @@ pub(super) fn with_seed(scenario: &str, seed: Seed) -> Schedule {
         floors: Floors::default(),
         network: NetworkConfig::default(),
         disk: DiskConfig::default(),
+        disk_delays: DiskDelays::default(),
+        steps: None,
+        aftermath: Aftermath::default(),
+        tunings: Vec::new(),
         clocks: Vec::new(),
         clients: Vec::new(),
         watchers: Vec::new(),

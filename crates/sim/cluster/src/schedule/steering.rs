@@ -7,7 +7,7 @@
 use quorate_engine::{NodeId, ScheduledFault, WorldTime};
 use serde::{Deserialize, Serialize};
 
-use super::{FORMAT, OLDEST_FORMAT, OperatorAction, PlannedChange, PlannedOperation, Schedule};
+use super::{OperatorAction, PlannedChange, PlannedOperation, Schedule};
 
 /// Each request has a client of its own, and the links between all nodes take memory.
 const MAX_INTERVENTIONS: usize = 200;
@@ -114,9 +114,6 @@ pub(crate) fn check(
 ) -> Result<(), String> {
     if interventions.len() > MAX_INTERVENTIONS {
         return Err(format!("a run can have at most {MAX_INTERVENTIONS} interventions"));
-    }
-    if !interventions.is_empty() && !(OLDEST_FORMAT..=FORMAT).contains(&plan.format) {
-        return Err(format!("format {} is not known to this version", plan.format));
     }
     interventions.iter().try_for_each(|it| {
         let described = || it.describe(&|node| node.to_string());

@@ -22,7 +22,7 @@ use simplifications::{
 };
 
 use crate::run::{Failure, FailureKind};
-use crate::schedule::{Action, ClientPlan, Floors, PlannedOperation, Schedule};
+use crate::schedule::{Action, ClientPlan, Floors, PlannedOperation, Schedule, Tuning};
 
 /// A fault phase shorter than an election would not make the failure easier to understand.
 const MIN_FAULT_PHASE: Nanos = Nanos::from_millis(100);
@@ -79,6 +79,10 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
         remove_members(shrinker);
         shrinker.simplify(&SIMPLIFICATIONS);
         lower(shrinker, &THRESHOLD_REDUCTIONS);
+    }
+    shrinker.remove_from(|schedule| &mut schedule.aftermath.outsiders);
+    for node in 0..shrinker.best.tunings.len() {
+        shrinker.attempt_with(|schedule| schedule.tunings[node] = Tuning::default());
     }
     shrinker.shorten_faults();
     clarity::renumber_values(shrinker);

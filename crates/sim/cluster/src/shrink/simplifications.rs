@@ -2,27 +2,22 @@
 
 use quorate_engine::{Fault, NodeId};
 
-use crate::schedule::{
-    FORMAT_WITH_ONE_QUEUE, FORMAT_WITHOUT_HUNG_DISKS, FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule,
-    SnapshotPlan, WAL_SEGMENT_BYTES,
-};
+use crate::schedule::{Delays, DiskDelays, LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES};
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 23] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 32] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
     |schedule| schedule.operator.operations.clear(),
-    |schedule| schedule.phases.absent.clear(),
-    |schedule| {
-        if schedule.hung_disk().is_some() {
-            lower_format(schedule, FORMAT_WITHOUT_HUNG_DISKS);
-        }
-    },
-    |schedule| {
-        if schedule.disk_delays().is_some() {
-            schedule.format = FORMAT_WITH_ONE_QUEUE;
-        }
-    },
+    |schedule| (schedule.phases.absent, schedule.aftermath.outsiders) = (Vec::new(), Vec::new()),
+    |schedule| schedule.aftermath.outsiders.clear(),
+    |schedule| schedule.aftermath.hung_disk = None,
+    |schedule| schedule.aftermath.unlimited_damage = false,
+    |schedule| schedule.aftermath.removed_members_stop = false,
+    |schedule| schedule.disk_delays = DiskDelays::default(),
+    |schedule| schedule.disk_delays.log = Delays::default(),
+    |schedule| schedule.disk_delays.store = Delays::default(),
+    |schedule| schedule.disk_delays.reads = Delays::default(),
     |schedule| schedule.phases.at_rest.clear(),
     |schedule| (schedule.phases.quiet, schedule.phases.at_rest) = (false, Vec::new()),
     |schedule| schedule.phases.altered = None,
@@ -36,24 +31,14 @@ pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 23] = [
     |schedule| schedule.cluster.limits = LimitsPlan::default(),
     |schedule| schedule.cluster.lease = None,
     |schedule| schedule.cluster.quota = None,
-    |schedule| {
-        if schedule.steps().is_some() || schedule.is_tuned() {
-            lower_format(schedule, FORMAT_WITHOUT_STEPS);
-        }
-    },
+    |schedule| schedule.steps = None,
+    |schedule| schedule.tunings.clear(),
+    |schedule| schedule.tunings.iter_mut().for_each(|tuning| tuning.background_delay = None),
+    |schedule| schedule.component = None,
     |schedule| schedule.cluster.priorities.clear(),
     |schedule| schedule.cluster.snapshots = SnapshotPlan::default(),
     |schedule| schedule.clients.iter_mut().for_each(|client| client.user = None),
 ];
-
-/// Older formats have no exception for a read lease that a clock voids. With them, a real failure could
-/// shrink to one that only the clock causes. Nor do they have mistakes.
-fn lower_format(schedule: &mut Schedule, format: u32) {
-    let needs_exception = schedule.cluster.lease.is_some() && schedule.clock_bound().is_none();
-    if !needs_exception && schedule.mistake().is_none() {
-        schedule.format = format;
-    }
-}
 
 /// A store with a smaller quota could be full with its members and users alone, which no client deletes.
 const MIN_QUOTA_BYTES: u64 = 1_000;
@@ -96,6 +81,8 @@ pub(super) fn without_last_member(schedule: &Schedule) -> Option<Schedule> {
     }
     cluster.priorities.truncate(left as usize);
     smaller.clocks.truncate(left as usize);
+    smaller.tunings.truncate(left as usize);
+    smaller.aftermath.remove_node(gone);
     smaller.phases.absent.retain(|node| *node != gone);
     smaller.faults.retain_mut(|scheduled| remove_node(&mut scheduled.fault, gone));
     smaller.phases.at_rest.retain_mut(|fault| remove_node(fault, gone));

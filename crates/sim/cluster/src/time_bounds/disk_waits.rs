@@ -22,18 +22,18 @@ impl DiskWaits {
     }
 
     pub(super) fn note_input(&mut self, input: &Input) {
-        if let Input::Disk { batch, .. } = input {
-            self.log.take_if(|(log, _)| log == batch);
-            self.store.take_if(|(store, _)| store == batch);
+        match input {
+            Input::Disk { batch, .. } => {
+                self.log.take_if(|(log, _)| log == batch);
+                self.store.take_if(|(store, _)| store == batch);
+            }
+            Input::Reads(results) => self.reads.retain(|(reader, _)| *reader != results.reader),
+            _ => {}
         }
     }
 
     pub(super) fn note_reads(&mut self, reader: Reader, now: Instant) {
         self.reads.push((reader, now));
-    }
-
-    pub(super) fn note_results(&mut self, reader: Reader) {
-        self.reads.retain(|(other, _)| *other != reader);
     }
 
     pub(super) fn is_reading(&self, is_it: impl Fn(Reader) -> bool) -> bool {

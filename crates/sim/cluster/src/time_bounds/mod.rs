@@ -94,6 +94,12 @@ impl Monitor {
         self.clock.advance(reading, self.timer);
         let now = self.clock.now;
         self.disk.note_input(input);
+        if let Input::Reads(results) = input {
+            if results.reader.is_of_clients() {
+                self.watches_read_at = now;
+            }
+            return;
+        }
         self.messages.writing_since = self.disk.since(now);
         self.messages.owing_since = self.owed.since(input, now);
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
@@ -106,21 +112,7 @@ impl Monitor {
         self.watches.note_input(input, now);
     }
 
-    /// Notes reads that the member has handed out.
-    pub(crate) fn note_reads(&mut self, reader: Reader) {
-        self.disk.note_reads(reader, self.clock.now);
-    }
-
-    /// Notes their results before the member handles them.
-    pub(crate) fn note_results(&mut self, reading: Time, reader: Reader) {
-        self.clock.advance(reading, None);
-        self.disk.note_results(reader);
-        if reader.is_of_clients() {
-            self.watches_read_at = self.clock.now;
-        }
-    }
-
-    pub(crate) fn note_output(&mut self, output: &Output, member: &Member) {
+    pub(crate) fn note_output(&mut self, output: &Output) {
         match output {
             Output::Send(message) => {
                 self.messages.note_sent(message);
@@ -134,10 +126,11 @@ impl Monitor {
                 self.watches.note_response(*stream, result.as_ref().ok(), &mut self.clock);
             }
             Output::Halt(_) => self.has_halted = true,
-            Output::Disk { batch, .. } => {
-                self.disk.note_batch(member.queue_of(*batch), *batch, self.clock.now);
+            Output::Disk { queue, batch, .. } => {
+                self.disk.note_batch(*queue, *batch, self.clock.now)
             }
-            Output::SetTimer(_) => {}
+            Output::Reads(batch) => self.disk.note_reads(batch.reader, self.clock.now),
+            Output::SetTimer(_) | Output::Renewal { .. } => {}
         }
     }
 

@@ -97,14 +97,17 @@ impl Cluster {
             if matches!(defect, Defect::Omits(words) if text.contains(words)) {
                 continue;
             }
-            node.monitor.note_output(&output, &node.member);
+            node.monitor.note_output(&output);
             match output {
                 Output::Send(message) if !text.contains(loses) => {
                     self.node(message.to().0).inputs.push((now + 1, Input::Peer(message)));
                 }
-                Output::Disk { batch, operations } => {
+                Output::Disk { batch, operations, .. } => {
                     DiskOp::execute_all(&operations, &mut node.disk).expect("the disk works");
                     node.inputs.push((now + 1, Input::Disk { batch, result: Ok(()) }));
+                }
+                Output::Reads(batch) => {
+                    node.inputs.push((now, Input::Reads(batch.execute(&node.disk))))
                 }
                 Output::SetTimer(timer) => {
                     let mut after = match timer {

@@ -4,12 +4,14 @@ mod workloads;
 
 use std::ops::RangeInclusive;
 
+use quorate_sim_cluster::component_names;
+
 use super::toml_tables::Spec;
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::nemesis::MAX_DRIFT;
 use crate::engine::quantity::Within;
-use crate::schedule::{MIN_TIMEOUT, WAL_SEGMENT_BYTES};
+use crate::schedule::{MAX_DELAY, MIN_TIMEOUT, WAL_SEGMENT_BYTES};
 
 const MAX_MEMBERS: u32 = 9;
 const MAX_CLIENTS: u32 = 64;
@@ -26,6 +28,8 @@ pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_floors(spec)?;
     workloads::check_operator(spec)?;
     check_limits(spec)?;
+    check_steps(spec)?;
+    check_component(spec)?;
     workloads::check_auth(spec)?;
     workloads::check_watchers(spec)?;
     workloads::check_lockers(spec)?;
@@ -177,6 +181,41 @@ fn check_limits(spec: &Spec) -> Result<(), Misfit> {
     }
     if spec.leases.as_ref().and_then(|leases| leases.bound) > Some(MAX_DRIFT) {
         return misfit("leases.bound", "the drift bound is too large", "give at most 50%");
+    }
+    Ok(())
+}
+
+fn check_steps(spec: &Spec) -> Result<(), Misfit> {
+    let steps = &spec.steps;
+    for &limit in steps.limit.all() {
+        let what = "a limit of 0 allows no work";
+        check_range("steps.limit", Within::exactly(limit), 1..=u32::MAX, what)?;
+    }
+    for &unit in steps.unit_ns.all() {
+        let what = "a unit of work takes too long";
+        check_range("steps.unit_ns", Within::exactly(unit), 0..=u16::MAX.into(), what)?;
+    }
+    if steps.pause.least < MIN_TIMEOUT || steps.pause.most > MAX_DELAY {
+        return misfit("steps.pause", "the pause is too short or too long", "give 1us to 1h");
+    }
+    Ok(())
+}
+
+fn check_component(spec: &Spec) -> Result<(), Misfit> {
+    let Some(name) = &spec.phases.component else { return Ok(()) };
+    if !component_names().any(|known| known == name) {
+        let known = Vec::from_iter(component_names()).join(", ");
+        let what = format!("there is no component '{name}'");
+        return misfit("phases.component", what, format!("name one of {known}"));
+    }
+    if spec.phases.drills == 0 {
+        let what = "no run has a drill of this component";
+        return mismatch(
+            "phases.component",
+            &["phases.drills"],
+            what,
+            "give phases.drills 1 or more",
+        );
     }
     Ok(())
 }

@@ -2,7 +2,6 @@
 
 use super::*;
 use quorate_sim::engine::{Count, FileKind};
-use quorate_sim::schedule::FORMAT;
 
 #[test]
 fn members_whose_disks_fail_are_started_again_and_lose_nothing() {
@@ -154,9 +153,13 @@ fn a_deadline_that_waits_for_a_slowed_batch_is_counted_as_an_exception() {
     }
 }
 
-/// The runs of the first seeds in the present format, of which some set no limit to damage.
+/// The runs of a few seeds, of which half set no limit to damage.
 fn lived_by_seeds(schedule: &Schedule) -> Vec<Outcome> {
-    let of_seed = |seed| lived(Schedule { format: FORMAT, seed: Seed(seed), ..schedule.clone() });
+    let of_seed = |seed: u64| {
+        let mut schedule = Schedule { noise_seed: Seed(seed / 2), ..schedule.clone() };
+        schedule.aftermath.unlimited_damage = seed.is_multiple_of(2);
+        lived(schedule)
+    };
     let outcomes = Vec::from_iter((0..8).map(of_seed));
     outcomes.iter().for_each(|outcome| assert_eq!(outcome.failure, None));
     outcomes

@@ -32,8 +32,8 @@ fn guarantee_25_clocks_beyond_the_stated_bound_end_leases_early_and_that_is_seen
 
 #[test]
 fn a_run_ends_with_an_exception_if_a_clock_jump_lets_a_read_lease_outlive_its_leader() {
-    let deposed = |leader: u32, format| {
-        let mut schedule = Schedule { format, ..quiet() };
+    let deposed = |leader: u32| {
+        let mut schedule = quiet();
         schedule.cluster.lease = Some(LeasePlan { clock_drift_ppm: 0 });
         let mut strike = |millis, fault| {
             let at = WorldTime::ZERO + Nanos::from_millis(millis);
@@ -47,11 +47,8 @@ fn a_run_ends_with_an_exception_if_a_clock_jump_lets_a_read_lease_outlive_its_le
         }
         lived(schedule)
     };
-    // Format 5 has no such exception.
-    let failed = (0..3).find_map(|leader| Some((leader, deposed(leader, 5).failure?)));
-    let (leader, failure) = failed.expect("one of the three leads");
-    assert_eq!(failure.violation, "LeaseExclusion");
-    let outcome = deposed(leader, 6);
-    assert_eq!(outcome.failure, None);
-    assert_eq!(outcome.marks["exception:ReadLeaseVoidedByClock"], 1);
+    let outcomes = [0, 1, 2].map(deposed);
+    outcomes.iter().for_each(|outcome| assert_eq!(outcome.failure, None));
+    let uses = outcomes.iter().filter_map(|it| it.marks.get("exception:ReadLeaseVoidedByClock"));
+    assert_eq!(Vec::from_iter(uses), [&1], "one of the three leads");
 }

@@ -2,7 +2,7 @@
 
 use quorate_drill_kit::verdict::{at_most, require};
 use quorate_drill_kit::{Breach, Checked};
-use quorate_member::{Config, Member, Timer};
+use quorate_member::{Config, Member, Reader, Timer};
 use quorate_oracle::disk_layout::is_set_aside;
 use quorate_raft::LogIndex;
 use quorate_vfs::DiskPath;
@@ -92,12 +92,14 @@ fn finish_compaction(run: &mut MonitoredCluster<'_>, node: usize, is_awaited: bo
         }
         let goes_on = run.member(node).has_pending_work();
         let state = &run.cluster.nodes[node];
-        if !goes_on && state.batch.is_some() {
+        if !goes_on && state.is_writing() {
             run.complete_batch(node)?;
             continue;
         }
         let has_timer = state.timers.contains_key(&Timer::Compaction);
-        require(has_timer && goes_on == is_awaited, "compaction-pace", || {
+        // A step that has lacked a read is repeated at once. The pause comes after its end.
+        let is_repeated = state.readers.contains(&Reader::Merge);
+        require(has_timer && goes_on == (is_awaited || is_repeated), "compaction-pace", || {
             format!("the compaction of n{node} {}", if goes_on { "never pauses" } else { "stalls" })
         })?;
         run.fire(node, Timer::Compaction)?;

@@ -15,7 +15,7 @@ fn revoking(applied: &[i64], unapplied: &[i64]) -> Core {
     let (mut member, _) = Member::start(config, &mut disk, Time(0)).expect("a fresh disk");
     for leases in [applied, unapplied] {
         while let Some(output) = member.poll() {
-            if let Output::Disk { batch, operations } = output {
+            if let Output::Disk { batch, operations, .. } = output {
                 DiskOp::execute_all(&operations, &mut disk).expect("the disk works");
                 member.handle(Time(0), Input::Disk { batch, result: Ok(()) }, &disk);
             }

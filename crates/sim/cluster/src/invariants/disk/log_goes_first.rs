@@ -19,7 +19,7 @@ impl Invariant for LogGoesFirst {
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let node = step.node;
         // A start hands out all of its own writes as one batch.
-        if !node.disk.has_threads() || step.change.booted || node.activity.halted.is_some() {
+        if step.change.booted || node.activity.halted.is_some() {
             return Ok(());
         }
         let replica = &run.shadow.members[run.member()];

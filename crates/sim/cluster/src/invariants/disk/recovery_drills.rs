@@ -16,7 +16,7 @@ use quorate_vfs::{Disk, DiskFailure, DiskPath, MemDisk};
 use super::starts_after_faults;
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Breach, Checked, check_recovery, ensure};
-use crate::schedule::{FORMAT_WITHOUT_COMPONENTS, Schedule};
+use crate::schedule::Schedule;
 
 /// A drill follows the rare event within this many disk batches.
 const MAX_DELAY_BATCHES: u64 = 6;
@@ -40,8 +40,6 @@ pub(crate) struct Drills {
     /// For each member, the number of batches that its disk completes before its next drill.
     due: Vec<Option<u64>>,
     stream: Stream,
-    /// Schedules of earlier formats keep the drills that they had.
-    has_variations: bool,
 }
 
 impl Drills {
@@ -50,7 +48,6 @@ impl Drills {
             left: schedule.phases.drills,
             due: vec![None; schedule.cluster.member_nodes() as usize],
             stream: Stream::new(NoiseSeed(schedule.noise_seed.0), "drills", 0, 0),
-            has_variations: schedule.format > FORMAT_WITHOUT_COMPONENTS,
         }
     }
 
@@ -92,15 +89,7 @@ impl Drills {
         disk.disarm();
         disk.set_full(false);
         let (member, stream) = (node.index(), &mut self.stream);
-        let mut drill = Drill {
-            shadow,
-            member,
-            config,
-            disk,
-            stream,
-            has_variations: self.has_variations,
-            events: Vec::new(),
-        };
+        let mut drill = Drill { shadow, member, config, disk, stream, events: Vec::new() };
         let held = drill.run().map_err(|Breach { invariant, symptom }| {
             let events = drill.events.join(", ");
             let describe = |text| format!("{text}\n  in a drill on a copy of its disk: {events}");
@@ -117,7 +106,6 @@ struct Drill<'a> {
     config: &'a Config,
     disk: MemDisk,
     stream: &'a mut Stream,
-    has_variations: bool,
     /// The drill's events so far, for the report.
     events: Vec<String>,
 }
@@ -146,7 +134,7 @@ impl Drill<'_> {
     }
 
     fn varies(&mut self) -> bool {
-        self.has_variations && self.stream.chance(VARIATION_PPM)
+        self.stream.chance(VARIATION_PPM)
     }
 
     fn stop(&mut self) {

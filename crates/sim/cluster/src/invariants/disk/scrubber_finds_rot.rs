@@ -5,7 +5,7 @@
 //! second scrub has to find it, which also proves that scrubbing repeats.
 
 use quorate_engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
-use quorate_member::{BatchId, Health, Input, Member, Output, Time, Timer};
+use quorate_member::{Health, Input, Member, Output, Time, Timer};
 use quorate_oracle::disk_layout::{directory, exposed, harmful_rot, is_set_aside, witness_copy};
 use quorate_vfs::{DiskOp, MemDisk, ReadDisk};
 
@@ -22,16 +22,17 @@ const MAX_COMPACTION_STEPS: usize = 10_000;
 /// The time between two steps of the scrubber.
 const STEP_NS: u64 = 200_000_000;
 
-/// Executes a member's disk operations, and adds their batches to `begun`. Returns whether a
-/// compaction has more to do.
-pub(crate) fn carry_out(member: &mut Member, disk: &mut MemDisk, begun: &mut Vec<BatchId>) -> bool {
+/// Executes a member's reads and writes, and adds the inputs that report them to `begun`. Returns
+/// whether a compaction has more to do.
+pub(crate) fn carry_out(member: &mut Member, disk: &mut MemDisk, begun: &mut Vec<Input>) -> bool {
     let mut compacts = false;
     while let Some(output) = member.poll() {
         match output {
-            Output::Disk { batch, operations } => {
+            Output::Disk { batch, operations, .. } => {
                 DiskOp::execute_all(&operations, disk).expect("a copy of a sound disk is sound");
-                begun.push(batch);
+                begun.push(Input::Disk { batch, result: Ok(()) });
             }
+            Output::Reads(batch) => begun.push(Input::Reads(batch.execute(disk))),
             Output::SetTimer(Timer::Compaction) => compacts = true,
             _ => {}
         }
@@ -50,15 +51,14 @@ pub(crate) struct IsolatedMember<'a> {
 impl IsolatedMember<'_> {
     /// Executes and completes the member's disk batches. Returns whether a compaction has more to
     /// do.
-    pub(crate) fn complete_operations(&mut self, mut batches: Vec<BatchId>) -> bool {
+    pub(crate) fn complete_operations(&mut self, mut batches: Vec<Input>) -> bool {
         let mut compacts = false;
         loop {
             compacts |= carry_out(self.member, self.disk, &mut batches);
             if batches.is_empty() {
                 return compacts;
             }
-            for batch in batches.drain(..) {
-                let input = Input::Disk { batch, result: Ok(()) };
+            for input in batches.drain(..) {
                 self.member.handle(self.now, input, self.disk);
             }
         }
@@ -100,7 +100,7 @@ pub(crate) fn steps(disk: &MemDisk) -> usize {
 pub(crate) fn check(
     node: NodeId,
     mut alone: IsolatedMember<'_>,
-    begun: Vec<BatchId>,
+    begun: Vec<Input>,
     steps: usize,
     seed: u64,
 ) -> Checked {

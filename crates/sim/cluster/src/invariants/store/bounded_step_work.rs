@@ -72,7 +72,7 @@ impl Invariant for BoundedSteps {
 impl BoundedSteps {
     pub(crate) fn new(schedule: &Schedule) -> BoundedSteps {
         BoundedSteps {
-            limit: schedule.steps().map(|steps| steps.limit.into()),
+            limit: schedule.steps.map(|steps| steps.limit.into()),
             upkeep_bytes: member_settings::config(schedule, NodeId(0), false, 0).upkeep_bytes
                 as u64,
             largest: 0,

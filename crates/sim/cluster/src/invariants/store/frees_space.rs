@@ -17,7 +17,7 @@ use quorate_vfs::{MemDisk, ReadDisk};
 use quorate_wal::snap::{self, SnapshotId};
 
 use crate::invariants::files;
-use crate::nodes::store_segment_bytes;
+use crate::schedule::store_segment_bytes;
 
 /// The bytes of a record beside its value and two copies of its key.
 const MAX_RECORD_OVERHEAD: usize = 64;

@@ -57,9 +57,9 @@ jobs:
             "$@" || status=$?
             test "$status" = 1
           }
-          finds_failure cargo run -- sim power-loss --mistake stale-read --from 2
-          finds_failure cargo run -- replay power-loss --mistake stale-read --seed 2
-          jq --exit-status -c 'select(.id == 8 or .id == 9)' out/power-loss+stale-read-2/history.jsonl
+          finds_failure cargo run -- sim power-loss --mistake stale-read --from 1
+          finds_failure cargo run -- replay power-loss --mistake stale-read --seed 1
+          jq --exit-status -c 'select(.id == 8 or .id == 9)' out/power-loss+stale-read-1/history.jsonl
 
   # A release ships the files that this job has tested.
   dist:

@@ -53,8 +53,8 @@ async function shop(page) {
  * @param {Page} page
  */
 async function sim(page) {
-  expectFailure(["sim", "power-loss", "--seed", "2", "--mistake", "stale-read", "--out", "sim"]);
-  await load(page, path.join(work, "sim/power-loss+stale-read-2"), 600);
+  expectFailure(["sim", "power-loss", "--seed", "1", "--mistake", "stale-read", "--out", "sim"]);
+  await load(page, path.join(work, "sim/power-loss+stale-read-1"), 600);
   await shoot(page, "stale-read.png");
 
   expectFailure(["sim", "crash-loop", "--seed", "1", "--mistake", "forgotten-vote", "--out", "sim"]);

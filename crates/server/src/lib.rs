@@ -82,6 +82,7 @@ mod settings;
 #[cfg(all(test, madsim))]
 mod simulation_tests;
 mod slow_log;
+mod strangers;
 mod systemd;
 
 pub use quorate_member::Retention;

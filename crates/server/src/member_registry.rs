@@ -9,7 +9,7 @@ use quorate_raft::NodeId;
 use tokio::sync::watch;
 
 use crate::options::Url;
-use crate::peer::Strangers;
+use crate::strangers::Strangers;
 
 /// The addresses of at most this many callers are kept, since any id may be admitted for a while.
 const MAX_CALLERS: usize = 64;

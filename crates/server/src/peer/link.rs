@@ -23,7 +23,7 @@ use tonic::transport::{self, Channel, Endpoint};
 use tracing::{info, warn};
 
 use super::protocol_version::Versions;
-use super::{strangers, wire};
+use super::wire;
 use crate::fault_injection::Faults;
 use crate::member_channel::MemberHandle;
 use crate::member_registry::{MemberName, MemberRegistry};
@@ -31,6 +31,7 @@ use crate::metrics::{Metrics, PeerCounts};
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::net::{self, Certificates, Spawner};
 use crate::options::Url;
+use crate::strangers;
 
 /// How many messages of consensus may wait for one peer.
 const CONSENSUS_QUEUE_CAPACITY: usize = 4_096;

@@ -9,7 +9,6 @@ mod link;
 mod probe;
 mod protocol_version;
 mod service;
-mod strangers;
 mod wire;
 
 pub(crate) use admission::Admission;
@@ -18,4 +17,3 @@ pub(crate) use join::{KnownCluster, introduce};
 pub(crate) use link::Links;
 pub(crate) use probe::first_to_listen;
 pub(crate) use service::PeerService;
-pub(crate) use strangers::Strangers;

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use quorate_drill_kit::verdict::same;
 use quorate_drill_kit::{Breach, Checked, Drill};
 use quorate_member::{
-    Attributes, Error, KnownMember, MembersRequest, Request, ResponseBody, Standing,
+    Attributes, Error, Input, KnownMember, LogMessage, MembersRequest, Request, ResponseBody,
+    Standing,
 };
 use quorate_raft::{LogIndex, NodeId};
 
@@ -15,6 +16,7 @@ use crate::harness::{Cluster, attributes_of, await_agreement, check_outputs, id_
 
 const STEPS: u32 = 14;
 const MAX_MEMBERS: usize = 4;
+const STRANGER: NodeId = NodeId(1_000);
 
 type MemberList = BTreeMap<NodeId, KnownMember>;
 
@@ -45,12 +47,25 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         for node in peers.cluster.running() {
             peers.check(node, &peers.list, LogIndex::ZERO)?;
         }
+        peers.hear_strangers();
         check_outputs(&mut peers.cluster)?;
     }
     Ok(())
 }
 
 impl Peers {
+    /// A stranger with this cluster's history, such as a member whose removal is forgotten, must stop nobody.
+    fn hear_strangers(&mut self) {
+        let running = self.cluster.running();
+        for asker in &running {
+            let question = LogMessage::Question(self.cluster.member(*asker).log_question());
+            for node in &running {
+                self.cluster.input(*node, Input::Peer(question.between(STRANGER, id_of(*node))));
+            }
+        }
+        self.cluster.messages.retain(|message| message.to() != STRANGER);
+    }
+
     /// Of three founders, one starts late or never.
     fn found(drill: &mut Drill) -> Result<Peers, Breach> {
         let size = drill.pick(&[1, 2, 3, 3]);

@@ -40,7 +40,7 @@ impl Strangers {
         self.exchange().own_question = Some(question);
     }
 
-    pub(super) fn add_question(&self, headers: &mut MetadataMap) {
+    pub(crate) fn add_question(&self, headers: &mut MetadataMap) {
         if let Some(question) = self.exchange().own_question {
             let value = MetadataValue::from_bytes(&question.encode_to_vec());
             headers.insert_bin(QUESTION_HEADER, value);
@@ -48,7 +48,7 @@ impl Strangers {
     }
 
     /// The question of a caller, unless another one has just been heard.
-    pub(super) fn hear(&self, headers: &MetadataMap) -> Option<LogMessage> {
+    pub(crate) fn hear(&self, headers: &MetadataMap) -> Option<LogMessage> {
         let bytes = headers.get_bin(QUESTION_HEADER)?.to_bytes().ok()?;
         let question = LogQuestion::decode(bytes).ok()?;
         let last_heard = &mut self.exchange().last_heard;
@@ -60,7 +60,7 @@ impl Strangers {
     }
 
     /// Takes a message for which the member has no link, and keeps it if it is an answer.
-    pub(super) fn keep(&self, message: PeerMessage) {
+    pub(crate) fn keep(&self, message: PeerMessage) {
         if let Some(LogMessage::Answer(_)) = LogMessage::of(&message) {
             let answers = &mut self.exchange().answers;
             answers.retain(|other| other.to() != message.to());
@@ -72,7 +72,7 @@ impl Strangers {
     }
 
     /// A refusal, with the answer that waits for its receiver.
-    pub(super) fn with_answer(&self, refusal: Status, to: NodeId) -> Status {
+    pub(crate) fn with_answer(&self, refusal: Status, to: NodeId) -> Status {
         let waiting = self.exchange().answers.extract_if(.., |it| it.to() == to).next();
         match waiting.as_ref().and_then(LogMessage::of) {
             Some(LogMessage::Answer(answer)) => {
@@ -85,7 +85,7 @@ impl Strangers {
 }
 
 /// The answer in a peer's refusal.
-pub(super) fn answer_in(refusal: &Status) -> Option<LogMessage> {
+pub(crate) fn answer_in(refusal: &Status) -> Option<LogMessage> {
     let details = Some(refusal.details()).filter(|it| !it.is_empty())?;
     prost::Message::decode(details).ok().map(LogMessage::Answer)
 }

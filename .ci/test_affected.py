@@ -13,7 +13,7 @@ def selected(path: str) -> Selection:
 
 
 def test_a_line_of_raft_reaches_the_store_and_no_test_of_programs() -> None:
-    found = selected("crates/raft/src/raft.rs")
+    found = selected("crates/store/raft/src/raft.rs")
     assert {"quorate", "quorate-raft", "quorate-server", "cli::serve", "cli::run_programs"} <= found.tests
     assert "xtask" in found.tests
     assert not {"quorate-run", "quorate-wal", "cli::crash"} & found.tests
@@ -22,14 +22,14 @@ def test_a_line_of_raft_reaches_the_store_and_no_test_of_programs() -> None:
 
 
 def test_a_nested_crate_is_not_taken_for_the_one_around_it() -> None:
-    found = selected("crates/run/crash/src/check/backups.rs")
+    found = selected("crates/linux/crash/src/check/backups.rs")
     assert {"quorate-run-crash", "cli::crash"} <= found.tests
     assert not {"quorate-run-core", "quorate", "cli::test_command"} & found.tests
     assert Path("docs/guides/crash.md") in found.pages
 
 
 def test_drills_reach_the_tests_that_use_them_but_not_the_server() -> None:
-    found = selected("crates/raft/drills/src/lib.rs")
+    found = selected("crates/sim/drills/raft/src/lib.rs")
     assert "quorate-raft" in found.tests
     assert "quorate-server" not in found.tests
 
@@ -45,12 +45,12 @@ def test_a_page_reaches_itself_and_its_readers() -> None:
 
 
 def test_a_helper_of_tests_reaches_its_users() -> None:
-    assert selected("crates/raft/tests/rules/drills.rs").tests == {"quorate-raft"}
-    assert "quorate-member" in selected("crates/wal/testdata/etcd-3.4/a.wal").tests
+    assert selected("crates/store/raft/tests/rules/drills.rs").tests == {"quorate-raft"}
+    assert "quorate-member" in selected("crates/store/wal/testdata/etcd-3.4/a.wal").tests
     assert "cli::crash" in selected("crates/cli/tests/cli/gdb.rs").tests
 
 
-@pytest.mark.parametrize("path", ["new", "Cargo.lock", "crates/raft/Cargo.toml", "crates/gone/src/lib.rs", ".ci/run"])
+@pytest.mark.parametrize("path", ["new", "Cargo.lock", "crates/store/raft/Cargo.toml", "crates/gone/src/lib.rs", ".ci/run"])
 def test_an_unknown_path_selects_everything(path: str) -> None:
     assert select([Path("README.md"), Path(path)]) is None
 

@@ -8,20 +8,18 @@ on:
   push:
     branches: [main]
     paths:
-      - crates/auth/**/src/**
       - crates/base/**/src/**
       - crates/checker/**/src/**
       - crates/engine/**/src/**
       - crates/history/**/src/**
-      - crates/member/**/src/**
-      - crates/mvcc/**/src/**
-      - crates/proto/**/src/**
-      - crates/raft/**/src/**
       - crates/sim/**/src/**
-      - crates/spec/**/src/**
-      - crates/trace/**/src/**
+      - crates/store/auth/**/src/**
+      - crates/store/member/**/src/**
+      - crates/store/mvcc/**/src/**
+      - crates/store/proto/**/src/**
+      - crates/store/raft/**/src/**
+      - crates/store/wal/**/src/**
       - crates/vfs/**/src/**
-      - crates/wal/**/src/**
       - sim-scenarios/*.toml
   workflow_dispatch:
 

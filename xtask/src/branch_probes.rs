@@ -29,13 +29,14 @@ pub(crate) struct Branch {
 pub(crate) fn insert(files: &mut Files) -> Result<Vec<Branch>, Error> {
     let (mut branches, mut roots) = (Vec::new(), BTreeSet::new());
     for (file, content) in files.iter_mut() {
-        let Some(name) = CRATES.iter().find(|it| file.starts_with(&format!("crates/{it}/src/")))
+        let Some(name) =
+            CRATES.iter().find(|it| file.starts_with(&format!("crates/store/{it}/src/")))
         else {
             continue;
         };
         if file.ends_with(".rs") && !file.contains("tests") {
             *content = probed(file, &String::from_utf8_lossy(content), &mut branches)?.into_bytes();
-            roots.insert(format!("crates/{name}/src/lib.rs"));
+            roots.insert(format!("crates/store/{name}/src/lib.rs"));
         }
     }
     for root in roots {

@@ -76,11 +76,10 @@ use run_tests::Tests;
 use selection::Half;
 use simulation::Simulation;
 
-/// The crates whose code is changed.
-const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
+/// The folders of the crates whose code is changed, below `crates`.
+const CORE: [&str; 5] = ["store/auth", "store/member", "store/mvcc", "store/raft", "store/wal"];
 /// The other folders on whose crates the verdict of a run depends.
-const SIMULATOR: [&str; 9] =
-    ["base", "checker", "engine", "history", "proto", "sim", "spec", "trace", "vfs"];
+const SIMULATOR: [&str; 7] = ["base", "checker", "engine", "history", "sim", "store/proto", "vfs"];
 /// The other files that decide what becomes of a mutant, by the beginnings of their paths.
 const METHOD: [&str; 5] = [
     "Cargo.",
@@ -179,9 +178,8 @@ fn digest_of_files(files: &Files, counts: impl Fn(&str) -> bool) -> u64 {
     selection::stable_hash(files.iter().filter(|(file, _)| counts(file)).map(|(_, bytes)| bytes))
 }
 
-fn is_of(crates: &[&str], file: &str) -> bool {
-    let name = file.strip_prefix("crates/").and_then(|rest| rest.split('/').next());
-    name.is_some_and(|name| crates.contains(&name))
+fn is_of(folders: &[&str], file: &str) -> bool {
+    folders.iter().any(|folder| file.starts_with(&format!("crates/{folder}/")))
 }
 
 /// Updates the list of work. It leaves out the held-out half, of which only the rate may be known.
@@ -214,8 +212,7 @@ fn record(
 fn of_core(files: &Files) -> Result<Vec<Mutant>, Error> {
     let mut mutants = Vec::new();
     for (file, content) in files {
-        // The drills lie in the same folders, but are checks.
-        let is_core = CORE.iter().any(|name| file.starts_with(&format!("crates/{name}/src/")));
+        let is_core = CORE.iter().any(|folder| file.starts_with(&format!("crates/{folder}/src/")));
         if is_core && file.ends_with(".rs") && !is_test(file) {
             let found = mutation_operators::mutants(file, &String::from_utf8_lossy(content));
             mutants.extend(found.map_err(|error| Error::Mutants(format!("{file}: {error}")))?);

@@ -1,7 +1,8 @@
-//! Generates the Rust code of the `.proto` files in `crates/proto/proto`: the messages in `quorate-proto`,
-//! and the stubs of the services in `quorate-server`. The repository contains the generated code, so that a
-//! build of quorate compiles no protobuf. `xtask/tests/repository/generated_protobuf_is_current.rs` checks that the
-//! code matches the `.proto` files.
+//! Generates the Rust code of the `.proto` files in `crates/store/proto/proto`: the messages in
+//! `quorate-proto`, and the stubs of the services in `quorate-server`. The repository contains the
+//! generated code, so that a build of quorate compiles no protobuf.
+//! `xtask/tests/repository/generated_protobuf_is_current.rs` checks that the code matches the
+//! `.proto` files.
 //!
 //! `cargo run --manifest-path xtask/protobuf/Cargo.toml`
 #![expect(clippy::disallowed_methods, reason = "a task writes files")]
@@ -63,11 +64,11 @@ const MESSAGES_OF_SERVICES: &[(&str, &str)] = &[
 const SIMULATED: &[&str] = &["etcdserverpb", "quoratepb"];
 
 /// The file by which `xtask/tests/repository/generated_protobuf_is_current.rs` checks that the code is up to date,
-/// below the folder of crates.
+/// below the folder of the store's crates.
 const CHECKSUMS: &str = "proto/src/generated/checksums.txt";
 
 fn main() -> Result<(), Box<dyn Error>> {
-    generate(&root().join("crates"))
+    generate(&root().join("crates/store"))
 }
 
 /// The workspace that uses the code.
@@ -107,7 +108,7 @@ fn generate(crates: &Path) -> Result<(), Box<dyn Error>> {
 }
 
 fn compile(files: &[&str]) -> Result<FileDescriptorSet, protox::Error> {
-    protox::compile(files, [root().join("crates/proto/proto")])
+    protox::compile(files, [root().join("crates/store/proto/proto")])
 }
 
 fn folder(crates: &Path, name: &str) -> std::io::Result<PathBuf> {
@@ -119,7 +120,7 @@ fn folder(crates: &Path, name: &str) -> std::io::Result<PathBuf> {
 /// The checksums of the `.proto` files and of the generated ones, a line each.
 fn checksums(crates: &Path) -> Result<String, Box<dyn Error>> {
     let mut lines = Vec::new();
-    for folder in [&root().join("crates/proto/proto"), &crates.join("proto/src/generated")] {
+    for folder in [&root().join("crates/store/proto/proto"), &crates.join("proto/src/generated")] {
         for entry in fs::read_dir(folder)? {
             let path = entry?.path();
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();

@@ -18,7 +18,7 @@ use crate::{Error, cargo_build};
 /// Hunts spend no time in these crates.
 const UNOPTIMISED: [&str; 3] = ["quorate-judge", "quorate-page", "quorate-verifier"];
 const SWITCHES_DEPENDENCY: &str =
-    "\n[dependencies.mutant-switches]\npath = \"../../xtask/mutant-switches\"\n";
+    "\n[dependencies.mutant-switches]\npath = \"../../../xtask/mutant-switches\"\n";
 
 /// Leaves a tree with switches in `work`, and returns those of the `numbers` that compile.
 pub(crate) fn plant_what_compiles(

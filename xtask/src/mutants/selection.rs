@@ -21,7 +21,9 @@ pub(crate) enum Half {
 
 impl Half {
     pub(crate) fn of(mutant: &Mutant) -> Half {
-        if stable_hash([mutant.name()]).is_multiple_of(2) { Half::Working } else { Half::HeldOut }
+        // The folder that groups the crates does not count: moving them must not mix the halves.
+        let name = mutant.name().replacen("crates/store/", "crates/", 1);
+        if stable_hash([name]).is_multiple_of(2) { Half::Working } else { Half::HeldOut }
     }
 }
 

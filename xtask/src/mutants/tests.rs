@@ -156,13 +156,13 @@ fn an_error_is_blamed_on_the_mutant_whose_code_it_names() {
 #[test]
 fn globs_select_files_and_a_diff_selects_lines() {
     for (form, is_chosen) in [
-        ("crates/raft/src/vote.rs", true),
+        ("crates/store/raft/src/vote.rs", true),
         ("crates/*/vote.rs", true),
         ("*vote*", true),
-        ("crates/raft", false),
+        ("crates/store/raft", false),
         ("crates/*/vot", false),
     ] {
-        assert_eq!(fits(form, "crates/raft/src/vote.rs"), is_chosen, "{form}");
+        assert_eq!(fits(form, "crates/store/raft/src/vote.rs"), is_chosen, "{form}");
     }
     let diff = "diff --git a/vote.rs b/vote.rs\n--- a/vote.rs\n+++ b/vote.rs\n\
                 @@ -3,3 +3,4 @@ fn f() {\n a\n-b\n+c\n+d\n e\n";
@@ -235,11 +235,11 @@ fn a_change_of_the_core_or_the_simulator_starts_the_nightly_workflow() {
 }
 
 #[test]
-fn the_drills_beside_a_crate_of_the_core_get_no_mutants() {
+fn the_drills_of_a_crate_of_the_core_get_no_mutants() {
     let count = |path: &str| {
         let files = [(path.to_owned(), b"fn less(a: u8) -> bool { a < 7 }".to_vec())].into();
         super::of_core(&files).unwrap().len()
     };
-    assert_ne!(count("crates/raft/src/a.rs"), 0);
-    assert_eq!(count("crates/raft/drills/src/a.rs"), 0);
+    assert_ne!(count("crates/store/raft/src/a.rs"), 0);
+    assert_eq!(count("crates/sim/drills/raft/src/a.rs"), 0);
 }

@@ -14,7 +14,7 @@ fn packages() -> Vec<Package> {
 fn the_map_has_each_crate() {
     let map = fs::read_to_string(repository().join("crates/README.md")).expect("the map is there");
     assert_eq!(missing_from(&map), [""; 0], "crates/README.md lacks these");
-    assert_eq!(missing_from(&map.replace("`wal/drills`", "")), ["wal/drills"]);
+    assert_eq!(missing_from(&map.replace("`sim/drills/wal`", "")), ["sim/drills/wal"]);
 }
 
 fn missing_from(map: &str) -> Vec<String> {

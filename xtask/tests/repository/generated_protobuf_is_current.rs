@@ -4,7 +4,7 @@ use std::fs;
 
 #[test]
 fn the_generated_code_was_made_from_these_files() {
-    let proto = quorate_testing::repository().join("crates/proto");
+    let proto = quorate_testing::repository().join("crates/store/proto");
     let generated = proto.join("src/generated");
     let mut found = Vec::new();
     for folder in [&proto.join("proto"), &generated] {

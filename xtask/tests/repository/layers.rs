@@ -1,37 +1,14 @@
 //! The layers of ARCHITECTURE.md, held: who may depend on whom, and what the core may not touch.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
 use quorate_testing::{repository, rust_files};
 
-/// The store, with its simulation, its models and its clients. All other libraries are the
-/// workbench, which simulates and checks any system.
-const STORE: &[&str] = &[
-    "auth",
-    "backup",
-    "cli-sim",
-    "sim-cluster",
-    "disk",
-    "member-drills",
-    "embed",
-    "mvcc-reference",
-    "member",
-    "models",
-    "proof",
-    "mvcc",
-    "mvcc-drills",
-    "oracle",
-    "proto",
-    "raft",
-    "raft-drills",
-    "record",
-    "server",
-    "sim",
-    "spec",
-    "wal",
-    "wal-drills",
-];
+/// The folders of the store, with its simulation, its models and its clients. All other libraries
+/// are the workbench, which simulates and checks any system.
+const STORE_FOLDERS: &[&str] = &["store", "sim", "embed", "cli/sim"];
 
 /// The deterministic core: what was simulated is what runs.
 const CORE: &[&str] = &["proto", "raft", "vfs", "wal", "mvcc", "auth", "member"];
@@ -79,6 +56,8 @@ const BANNED_TEXT: &[&str] = &[
 struct Graph {
     /// Direct normal dependencies of each package, by name.
     normal: BTreeMap<String, BTreeSet<String>>,
+    /// The folder of each package in `crates`, by name.
+    folders: BTreeMap<String, PathBuf>,
 }
 
 impl Graph {
@@ -92,6 +71,11 @@ impl Graph {
             .iter()
             .map(|package| (package.id.clone(), package.name.to_string()))
             .collect();
+        let top = repository().join("crates");
+        let folders = BTreeMap::from_iter(metadata.packages.iter().filter_map(|package| {
+            let folder = package.manifest_path.parent()?.as_std_path().strip_prefix(&top).ok()?;
+            Some((package.name.to_string(), folder.to_owned()))
+        }));
         let resolve = metadata.resolve.expect("cargo metadata resolves dependencies");
         let mut normal: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for node in resolve.nodes {
@@ -102,7 +86,21 @@ impl Graph {
                 }
             }
         }
-        Graph { normal }
+        Graph { normal, folders }
+    }
+
+    /// The packages in these folders of `crates`, or below them.
+    fn within(&self, folders: &[&str]) -> BTreeSet<String> {
+        let mut packages = self.folders.clone();
+        packages.retain(|_, own| folders.iter().any(|folder| own.starts_with(folder)));
+        assert!(packages.len() >= folders.len(), "{folders:?} have only {packages:?}");
+        packages.into_keys().collect()
+    }
+
+    /// The sources of one of our crates, which is named without `quorate-`.
+    fn sources(&self, name: &str) -> Vec<PathBuf> {
+        let folder = &self.folders[&format!("quorate-{name}")];
+        rust_files(&repository().join("crates").join(folder).join("src"))
     }
 
     /// Our crates, without `quorate-`.
@@ -149,12 +147,27 @@ fn a_planted_dependency_is_seen_from_the_crates_above_it() {
 #[test]
 fn the_workbench_knows_nothing_of_the_store() {
     let graph = Graph::load();
+    let store = graph.within(STORE_FOLDERS);
     // The program has both, unless it is built without its default features.
-    let names = graph.names().filter(|name| *name != "cli");
-    for name in names.filter(|name| !STORE.contains(name)) {
-        let reached = graph.reached_from(&format!("quorate-{name}"));
-        for part in STORE {
-            assert!(!reached.contains(&format!("quorate-{part}")), "{name} reaches {part}");
+    let packages =
+        graph.names().filter(|name| *name != "cli").map(|name| format!("quorate-{name}"));
+    // The drills' kit serves any component.
+    for package in packages.filter(|it| !store.contains(it) || it == "quorate-drill-kit") {
+        let reached = graph.reached_from(&package);
+        for part in &store {
+            assert!(!reached.contains(part), "{package} reaches {part}");
+        }
+    }
+}
+
+#[test]
+fn only_the_tests_of_the_store_know_its_simulation() {
+    let graph = Graph::load();
+    let simulation = graph.within(&["sim"]);
+    for package in graph.within(&["store", "embed"]) {
+        let reached = graph.reached_from(&package);
+        for part in &simulation {
+            assert!(!reached.contains(part), "{package} reaches {part}");
         }
     }
 }
@@ -217,9 +230,10 @@ fn the_checker_and_its_verifier_reach_only_the_history_among_ours() {
 
 #[test]
 fn no_source_of_the_core_names_what_is_not_deterministic() {
+    let graph = Graph::load();
     let mut seen = 0;
     for name in CORE {
-        for file in rust_files(&repository().join("crates").join(name).join("src")) {
+        for file in graph.sources(name) {
             seen += 1;
             let text = std::fs::read_to_string(&file).expect("a source file is readable");
             for (number, line) in text.lines().enumerate() {
@@ -240,9 +254,9 @@ fn no_source_of_the_core_names_what_is_not_deterministic() {
 
 #[test]
 fn no_member_hashes_a_password() {
+    let graph = Graph::load();
     for name in CORE {
-        let folder = repository().join("crates").join(name).join("src");
-        for file in rust_files(&folder).into_iter().filter(|file| !file.ends_with(PASSWORDS)) {
+        for file in graph.sources(name).into_iter().filter(|file| !file.ends_with(PASSWORDS)) {
             let text = std::fs::read_to_string(&file).expect("a source file is readable");
             let code = text.lines().map(|line| line.split("//").next().unwrap_or_default());
             let uses = code.filter(|code| code.contains("passwords::") || code.contains("argon2"));
@@ -261,9 +275,9 @@ fn no_module_imports_one_that_imports_it() {
         let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
         let mut module =
             Vec::from_iter(parts.filter(|it| !["mod", "lib", "main"].contains(&it.as_str())));
-        if module.get(2).is_some_and(|part| part == "src") {
-            let outer = module.remove(0);
-            module[0] = format!("{outer}/{}", module[0]);
+        if let Some(src) = module.iter().position(|part| part == "src") {
+            let folder = Vec::from_iter(module.drain(..src)).join("/");
+            module.insert(0, folder);
         }
         if module[1..].first().is_none_or(|it| it != "src")
             || module.iter().any(|it| it.ends_with("tests"))

@@ -7,15 +7,15 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-const SIMULATOR: [&str; 3] = ["sim/cluster/src", "member/drills/src", "sim/oracle/src"];
+const SIMULATOR: [&str; 3] = ["sim/cluster/src", "sim/drills/member/src", "sim/oracle/src"];
 /// The enums whose variants a driver hands to a member.
 const INPUTS: [&str; 6] =
     ["Input", "StreamRequest", "Request", "LeaseRequest", "MembersRequest", "AlarmRequest"];
 
 #[test]
 fn the_simulator_calls_each_method_of_a_member_that_the_server_calls() {
-    let member = code("member/src");
-    let server = code("server/src");
+    let member = code("store/member/src");
+    let server = code("store/server/src");
     let simulator = SIMULATOR.map(code).concat();
     let methods = blocks(&member, "impl Member {").flat_map(|block| names_after(block, "pub fn "));
     // Other types have methods of the same names.
@@ -27,18 +27,20 @@ fn the_simulator_calls_each_method_of_a_member_that_the_server_calls() {
 #[test]
 fn the_simulator_calls_each_conversion_and_each_function_of_auth_that_the_server_calls() {
     let core =
-        ["member/src/codec", "member/src/backup_and_restore.rs", "auth/src"].map(code).concat();
-    let server = code("server/src");
+        ["store/member/src/codec", "store/member/src/backup_and_restore.rs", "store/auth/src"]
+            .map(code)
+            .concat();
+    let server = code("store/server/src");
     let simulator = SIMULATOR.map(code).concat();
     assert_all_simulated(names_after(&core, "\npub fn "), words(&server), words(&simulator));
 }
 
 #[test]
 fn the_simulator_sends_each_input_that_the_server_sends() {
-    let api = code("member/src/api");
-    let server = code("server/src");
+    let api = code("store/member/src/api");
+    let server = code("store/server/src");
     // The models and the invariants name inputs without sending them.
-    let drivers = code("sim/cluster/src/nodes") + &code("member/drills/src");
+    let drivers = code("sim/cluster/src/nodes") + &code("sim/drills/member/src");
     let mut inputs = Vec::new();
     for input in INPUTS {
         let head = format!("pub enum {input} {{");
@@ -53,8 +55,8 @@ fn the_simulator_sends_each_input_that_the_server_sends() {
 
 #[test]
 fn the_simulator_changes_each_setting_that_the_server_changes() {
-    let config = code("member/src/config.rs");
-    let server = code("server/src");
+    let config = code("store/member/src/config.rs");
+    let server = code("store/server/src");
     let simulator = SIMULATOR.map(code).concat();
     let settings = blocks(&config, "pub struct Config {").flat_map(|it| names_after(it, "pub "));
     assert_all_simulated(settings, assignments(&server), assignments(&simulator));

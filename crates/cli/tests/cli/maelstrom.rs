@@ -1,4 +1,4 @@
-//! Tests `quorate maelstrom` as a whole. Its workloads have tests of their own, in `crates/run`.
+//! Tests `quorate maelstrom` as a whole. Its workloads have tests of their own, in `crates/linux`.
 
 use std::os::unix::fs::PermissionsExt;
 

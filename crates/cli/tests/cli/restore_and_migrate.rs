@@ -19,7 +19,7 @@ use crate::wal::segments;
 
 /// A data directory that etcd wrote.
 fn of_etcd(name: &str) -> String {
-    format!("{}/../server/testdata/etcd-3.7/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/../store/server/testdata/etcd-3.7/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
 /// Copies a data directory that etcd wrote into `data_dir`, and its log into `wal_dir`.

@@ -1,4 +1,4 @@
-//! Tests `quorate run` as a whole. The supervisor has tests of its own, in `crates/run`.
+//! Tests `quorate run` as a whole. The supervisor has tests of its own, in `crates/linux`.
 #![expect(clippy::disallowed_methods, reason = "the tests read folders and /proc")]
 
 use std::io::{BufRead as _, BufReader};

@@ -143,7 +143,7 @@ fn serve_names_what_it_cannot_use_and_exits_with_2() {
     serving.stop(Signal::TERM);
 
     let log = folder.join("default.etcd/member/wal/0000000000000000-0000000000000000.wal");
-    let image = "../wal/testdata/etcd-3.4/0000000000000000-0000000000000000.wal.prefix";
+    let image = "../store/wal/testdata/etcd-3.4/0000000000000000-0000000000000000.wal.prefix";
     let image = Path::new(env!("CARGO_MANIFEST_DIR")).join(image);
     std::fs::create_dir_all(log.parent().expect("a directory")).expect("there is room");
     std::fs::copy(image, log).expect("there is room");

@@ -276,7 +276,7 @@ fn a_log_of_real_etcd_is_shown() {
     fs::create_dir_all(&dir).expect("an empty folder");
     let image = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../wal/testdata/etcd-3.4/0000000000000000-0000000000000000.wal.prefix"
+        "/../store/wal/testdata/etcd-3.4/0000000000000000-0000000000000000.wal.prefix"
     );
     fs::copy(image, dir.join("0000000000000000-0000000000000000.wal")).expect("the image");
     assert_snapshot!(folder.run("wal inspect .").expect_code(0));

@@ -15,7 +15,7 @@
 //!
 //! This part knows nothing of Linux. It works for any subject that reports features and has a
 //! `Guide`, which forks its schedules. That of `quorate run` is in
-//! `crates/run/core/src/cluster/fork_plan.rs`. `docs/concepts/search.md` says what a user sees.
+//! `crates/linux/run/src/cluster/fork_plan.rs`. `docs/concepts/search.md` says what a user sees.
 //!
 //! # The idea
 //!
@@ -61,7 +61,7 @@
 //! dominates one campaign, so compare several first seeds. Easy bugs must not get slower.
 //!
 //! - `campaign/tests/searches.rs` searches a chain of rare steps without any process.
-//! - `crates/run/tests/programs/search.rs` searches small C programs.
+//! - `crates/linux/tests/programs/search.rs` searches small C programs.
 //! - `benches/compare_builds.py` compares two builds.
 //!
 //! A change that is meant to keep the behaviour must leave `searches` in a record as it was.

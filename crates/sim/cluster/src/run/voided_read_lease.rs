@@ -1,8 +1,8 @@
 //! Runs in which leaders read by their lease although clocks jump.
 //!
-//! A jump voids the lease's promise (`crates/raft/src/lib.rs`), but seldom does harm: the leader
-//! has to be deposed at just that time. So such runs are judged like all others, and end if it
-//! happens.
+//! A jump voids the lease's promise (`crates/store/raft/src/lib.rs`), but seldom does harm: the
+//! leader has to be deposed at just that time. So such runs are judged like all others, and end if
+//! it happens.
 
 use quorate_engine::{Fault, Nanos, NodeId, SignedNanos, World, WorldTime};
 use quorate_oracle::consensus::Breach;

@@ -228,7 +228,7 @@ fn the_halves_never_change() {
 
 #[test]
 fn a_change_of_the_core_or_the_simulator_starts_the_nightly_workflow() {
-    let workflow = include_str!("../../../.github/workflows/nightly.yml");
+    let workflow = include_str!("../../../../.github/workflows/nightly.yml");
     for name in super::CORE.iter().chain(&super::SIMULATOR) {
         assert!(workflow.contains(&format!("- crates/{name}/**/src/**")), "its paths lack {name}");
     }

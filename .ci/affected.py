@@ -88,7 +88,7 @@ def crate_of(path: Path, crates: list[Crate]) -> Crate:
 
 def is_workspace_rust(path: Path) -> bool:
     """Outside `crates`, where some folders have workspaces or programs of their own."""
-    return matches(str(path), "src/*.rs tests/fuzz.rs tests/simulator/* xtask/src/*.rs xtask/tests/*.rs")
+    return matches(str(path), "tests/fuzz.rs tests/simulator/* xtask/src/*.rs xtask/tests/*.rs")
 
 
 def add_dependents(changed: set[str], crates: list[Crate], selection: Selection) -> None:
@@ -100,7 +100,7 @@ def add_dependents(changed: set[str], crates: list[Crate], selection: Selection)
         selection.steps.add("docs")
         # Its tests apply the canaries' patches, which quote the code.
         selection.tests.add("xtask")
-    if "quorate" in affected:
+    if "quorate-launcher" in affected:
         selection.steps.add("sim")
     if "quorate-testing" in affected:
         # That step runs its example.

@@ -16,6 +16,7 @@ def test_a_line_of_raft_reaches_the_store_and_no_test_of_programs() -> None:
     found = selected("crates/store/raft/src/raft.rs")
     assert {"quorate", "quorate-raft", "quorate-server", "cli::serve", "cli::run_programs"} <= found.tests
     assert "xtask" in found.tests
+    assert "sim" in found.steps
     assert not {"quorate-run", "quorate-wal", "cli::crash"} & found.tests
     assert Path("docs/tutorials/fuzz-the-store.md") in found.pages
     assert Path("docs/tutorials/lost-file.md") not in found.pages

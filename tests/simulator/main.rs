@@ -1,11 +1,8 @@
-//! Tests of the simulator together with the checker, on the shipped scenarios, and of the program
-//! that `cargo run` starts.
+//! Tests of the simulator together with the checker, on the shipped scenarios.
 
 mod corruptions;
 mod determinism;
 mod histories;
-mod quickstart;
-mod steer;
 
 /// The program's allocator, with which schedules take a tenth less time.
 #[global_allocator]

@@ -9,7 +9,7 @@ const UNOPTIMISED_CRATES: [&str; 2] = ["quorate-server", "quorate-cli"];
 pub(crate) const PROGRAM: [&str; 5] = ["build", "--package", "quorate-cli", "--bin", "quorate"];
 /// The same for the program of `cargo run`.
 pub(crate) const SMALL_PROGRAM: [&str; 5] =
-    ["build", "--package", "quorate", "--bin", "quorate-quickstart"];
+    ["build", "--package", "quorate-launcher", "--bin", "quorate-quickstart"];
 
 /// The cargo that has started us.
 pub(crate) fn cargo() -> Command {

@@ -8,7 +8,7 @@ use quorate_testing::{repository, rust_files};
 
 /// The folders of the store, with its simulation, its models and its clients. All other libraries
 /// are the workbench, which simulates and checks any system.
-const STORE_FOLDERS: &[&str] = &["store", "sim", "embed", "cli/sim"];
+const STORE_FOLDERS: &[&str] = &["store", "sim", "embed", "cli/sim", "cli/launcher"];
 
 /// The deterministic core: what was simulated is what runs.
 const CORE: &[&str] = &["proto", "raft", "vfs", "wal", "mvcc", "auth", "member"];

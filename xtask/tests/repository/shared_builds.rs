@@ -62,8 +62,8 @@ fn the_whole_program_reuses_the_workbench() {
 
 #[test]
 fn tests_and_the_whole_program_reuse_what_cargo_run_has_built() {
-    assert_is_part_of(CARGO_RUN, HANDOVER, "Cargo.toml");
-    assert_is_part_of(CARGO_RUN, CARGO_TEST, "Cargo.toml");
+    assert_is_part_of(CARGO_RUN, HANDOVER, "crates/cli/launcher/Cargo.toml");
+    assert_is_part_of(CARGO_RUN, CARGO_TEST, "crates/cli/launcher/Cargo.toml");
     assert_is_part_of(CARGO_TEST, ALL_TESTS, "Cargo.toml");
 }
 

@@ -5,8 +5,13 @@ use std::path::{Path, PathBuf};
 
 use quorate_history::user_text::shell_word;
 
+/// The folder of this package.
+const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
+
 /// The root of the clone.
-pub(crate) const REPOSITORY: &str = env!("CARGO_MANIFEST_DIR");
+pub(crate) fn repository() -> &'static Path {
+    Path::new(PACKAGE).ancestors().nth(3).expect("this package is in `crates/cli`")
+}
 
 /// The folder of this program, which is named after its profile, such as `target/debug`.
 pub(crate) fn folder() -> Option<PathBuf> {
@@ -26,8 +31,8 @@ pub(crate) fn profile(folder: &Path) -> &str {
 /// The words that start this program, if `cargo run` has started it in the root of the clone.
 /// Unlike its path, they also rebuild it after a fix.
 pub(crate) fn cargo_run() -> Option<String> {
-    let is_of_cargo = env::var_os("CARGO_MANIFEST_DIR")? == REPOSITORY;
-    if !is_of_cargo || env::current_dir().ok()? != Path::new(REPOSITORY) {
+    let is_of_cargo = env::var_os("CARGO_MANIFEST_DIR")? == PACKAGE;
+    if !is_of_cargo || env::current_dir().ok()? != repository() {
         return None;
     }
     Some(match profile(&folder()?) {

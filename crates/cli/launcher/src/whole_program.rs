@@ -12,7 +12,7 @@ use quorate_engine::campaign::repro::Head;
 use quorate_engine::files;
 use quorate_history::Error;
 
-use crate::own_build::{self, REPOSITORY};
+use crate::own_build::{self, repository};
 
 /// The whole program's commands that its help does not list.
 const HIDDEN_COMMANDS: [&str; 3] = ["etcd-client", "manual", "manual-markdown"];
@@ -84,7 +84,7 @@ pub(crate) fn run(words: &[OsString]) -> Result<ExitCode, Error> {
 }
 
 fn build_and_run(words: &[OsString]) -> io::Result<ExitCode> {
-    let folder = own_build::folder().unwrap_or_else(|| Path::new(REPOSITORY).join("target/debug"));
+    let folder = own_build::folder().unwrap_or_else(|| repository().join("target/debug"));
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // With `--workspace` the dependencies keep their features, so nothing is compiled again.
     cargo.args([
@@ -95,7 +95,7 @@ fn build_and_run(words: &[OsString]) -> io::Result<ExitCode> {
         "--profile",
         own_build::profile(&folder),
     ]);
-    cargo.arg("--manifest-path").arg(Path::new(REPOSITORY).join("Cargo.toml"));
+    cargo.arg("--manifest-path").arg(repository().join("Cargo.toml"));
     cargo.arg("--target-dir").args(folder.parent());
     // `cargo run` has set these for this program. Build scripts watch them, and would run again.
     for (name, _) in env::vars_os() {

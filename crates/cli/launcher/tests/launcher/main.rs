@@ -1,0 +1,4 @@
+//! Tests of the program that `cargo run` starts.
+
+mod quickstart;
+mod steer;

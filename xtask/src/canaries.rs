@@ -46,7 +46,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "K/N", default_value = "1/1", hide_default_value = true)]
     #[arg(conflicts_with = "names")]
     shard: Shard,
-    /// Write the results to canaries/results/canaries.tsv
+    /// Write the results to tests/canaries/results/canaries.tsv
     #[arg(long)]
     record: bool,
     /// Hunt the canaries in the server's shell, with 'quorate run', in place of those in the core
@@ -193,7 +193,7 @@ fn replay(canary: &Canary, report: &Report, quorate: Quorate<'_>) -> Result<Opti
     })
 }
 
-/// The cells of a canary in `canaries/results/canaries.tsv`.
+/// The cells of a canary in `tests/canaries/results/canaries.tsv`.
 pub(crate) fn row(canary: &Canary, campaigns: &[Campaign]) -> Vec<String> {
     let reports = || campaigns.iter().filter_map(|campaign| campaign.report.as_ref());
     let checks = by_frequency(reports().map(|report| report.violation.as_str()));

@@ -9,10 +9,10 @@ use diffy::{Hunk, Line};
 use crate::Error;
 use crate::source_tree_copy::{self, Files};
 
-/// One file of `canaries/`.
+/// One file of `tests/canaries/`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Canary {
-    /// Its path below `canaries/`.
+    /// Its path below `tests/canaries/`.
     pub(crate) file: String,
     /// The file's name without `.patch`.
     pub(crate) name: String,
@@ -31,9 +31,10 @@ pub(crate) struct Canary {
     diff: String,
 }
 
-/// The canaries and the independent mistakes, by name: the patches in `canaries/` and its folders.
+/// The canaries and the independent mistakes, by name: the patches in `tests/canaries/` and its
+/// folders.
 pub(crate) fn load_all(root: &Path) -> Result<Vec<Canary>, Error> {
-    let (folder, mut all) = (root.join("canaries"), Vec::new());
+    let (folder, mut all) = (root.join("tests/canaries"), Vec::new());
     for file in source_tree_copy::walk(&folder)? {
         if let Some(stem) = file.strip_suffix(".patch") {
             let path = folder.join(&file);
@@ -81,7 +82,7 @@ pub(crate) fn choose(canaries: &[Canary], names: &[String]) -> Result<Vec<Canary
 }
 
 impl Canary {
-    /// Reads a canary; `stem` is its path below `canaries/`, without `.patch`.
+    /// Reads a canary; `stem` is its path below `tests/canaries/`, without `.patch`.
     pub(crate) fn parse(stem: &str, text: &str) -> Result<Canary, Error> {
         let file = format!("{stem}.patch");
         let Some(start) =

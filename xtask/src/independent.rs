@@ -12,7 +12,7 @@ use crate::{Error, canary_patch, in_parallel, root};
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Only these, by file name without `.patch`; none: all in canaries/independent
+    /// Only these, by file name without `.patch`; none: all in tests/canaries/independent
     names: Vec<String>,
     #[command(flatten)]
     limits: Limits,

@@ -43,16 +43,17 @@ use clap::Parser;
 /// Tasks of quorate's developers.
 #[derive(Parser)]
 enum Task {
-    /// Plants each mistake of canaries/ in a copy of the code and requires that it is reported
+    /// Plants each mistake of tests/canaries/ in a copy of the code and requires that it is
+    /// reported
     Canaries(canaries::Options),
     /// Counts the canaries that the campaign of 'cargo test' catches, and the scenarios that catch them
     Catches(catches::Options),
-    /// Builds target/canaries/release/quorate, which has all mistakes of canaries/ in it
+    /// Builds target/canaries/release/quorate, which has all mistakes of tests/canaries/ in it
     Program,
     /// Requires that searches of the models find the mistakes of the specification, and the canaries
     /// that name a model
     Models {
-        /// Write the results to canaries/results/models.tsv
+        /// Write the results to tests/canaries/results/models.tsv
         #[arg(long)]
         record: bool,
     },
@@ -78,18 +79,19 @@ enum Task {
 enum Error {
     #[error("{doing} {}: {source}", path.display())]
     Io { doing: &'static str, path: PathBuf, source: std::io::Error },
-    #[error("canaries/{file}: line {line}: {problem}; canaries/README.md has the form")]
+    #[error("tests/canaries/{file}: line {line}: {problem}; tests/canaries/README.md has the form")]
     Header { file: String, line: usize, problem: String },
     #[error(
-        "canaries/{file}: {problem}; write the patch with 'git diff', as canaries/README.md says"
+        "tests/canaries/{file}: {problem}; write the patch with 'git diff', as \
+         tests/canaries/README.md says"
     )]
     Patch { file: String, problem: String },
     #[error(
-        "canaries/{file} no longer applies to {target}: {problem}; the code has changed: \
-         refresh the patch as canaries/README.md says"
+        "tests/canaries/{file} no longer applies to {target}: {problem}; the code has changed: \
+         refresh the patch as tests/canaries/README.md says"
     )]
     Stale { file: String, target: String, problem: String },
-    #[error("canaries/ has patches twice:{0}")]
+    #[error("tests/canaries/ has patches twice:{0}")]
     Repeats(String),
     #[error("the program without a mistake {0}")]
     Original(String),
@@ -97,11 +99,13 @@ enum Error {
     Build(String),
     #[error("'quorate {command}' {problem}")]
     Contract { command: String, problem: String },
-    #[error("canaries/independent has no patches; canaries/README.md says how to make a lot")]
+    #[error(
+        "tests/canaries/independent has no patches; tests/canaries/README.md says how to make a lot"
+    )]
     NoLot,
     #[error("no canary named {name:?}; there are: {known}")]
     Unknown { name: String, known: String },
-    #[error("canaries/equivalent.toml: {0}")]
+    #[error("tests/canaries/equivalent.toml: {0}")]
     Equivalent(String),
     #[error("{given}: neither a diff nor what 'git diff' takes: {problem}")]
     Diff { given: String, problem: String },

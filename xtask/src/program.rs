@@ -30,7 +30,7 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Builds it with all patches of `canaries/` in it.
+    /// Builds it with all patches of `tests/canaries/` in it.
     pub(crate) fn with_canaries(root: &Path, build: Build) -> Result<Program, Error> {
         let mut files = source_tree_copy::tracked(root)?;
         let canaries = canary_patch::load_all(root)?;

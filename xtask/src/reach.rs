@@ -20,7 +20,7 @@ use crate::{Error, in_parallel, root, scenarios, source_tree_copy};
 /// A branch is rare if less than one run in this many takes it.
 const RARE_ONE_IN: u64 = 200;
 /// By reason, the functions that no simulation can call, as patterns of `file: function`.
-const UNREACHABLE: &str = "canaries/unreachable.toml";
+const UNREACHABLE: &str = "tests/canaries/unreachable.toml";
 
 #[derive(Args)]
 pub(crate) struct Options {

@@ -20,7 +20,7 @@ impl Results {
 
     /// Reads one of the repository's tables.
     pub(crate) fn read(root: &Path, name: &str) -> Result<Results, Error> {
-        Results::read_file(root.join(format!("canaries/results/{name}.tsv")))
+        Results::read_file(root.join(format!("tests/canaries/results/{name}.tsv")))
     }
 
     pub(crate) fn read_file(path: PathBuf) -> Result<Results, Error> {

@@ -84,7 +84,7 @@ fn a_bad_header_is_refused_with_its_line() {
     for (text, expected) in cases {
         let error = Canary::parse("vote", &text).expect_err(expected).to_string();
         assert!(error.contains(expected), "{error}");
-        assert!(error.starts_with("canaries/vote.patch: "), "{error}");
+        assert!(error.starts_with("tests/canaries/vote.patch: "), "{error}");
     }
 }
 
@@ -292,8 +292,10 @@ fn the_shards_cover_all_canaries_and_each_has_the_controls() {
 #[test]
 fn a_recorded_row_has_the_maxima_and_keeps_the_other_rows() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let file =
-        [("canaries/results/canaries.tsv".to_owned(), b"canary\tby\nother\tPanic\n".to_vec())];
+    let file = [(
+        "tests/canaries/results/canaries.tsv".to_owned(),
+        b"canary\tby\nother\tPanic\n".to_vec(),
+    )];
     source_tree_copy::write(folder.path(), &file.into()).expect("the file is written");
     let caught = |(runs, cpu_ns)| {
         let (_, mut campaign, _) = judge(PATCH, |call, _| match call {
@@ -331,7 +333,7 @@ fn patches_are_found_in_any_folder_and_refused_if_they_repeat_another() {
     let check = |file: &str, text: &str| {
         let root = tempfile::tempdir().expect("a temporary folder");
         let patches = [("vote.patch".to_owned(), PATCH.into()), (file.to_owned(), text.into())];
-        source_tree_copy::write(&root.path().join("canaries"), &patches.into())
+        source_tree_copy::write(&root.path().join("tests/canaries"), &patches.into())
             .expect("they are written");
         let all = canary_patch::load_all(root.path()).expect("both are in good form");
         canary_patch::refuse_repeats(&all, &files(VOTE)).map_err(|error| error.to_string())

@@ -1,4 +1,5 @@
-//! Reads `canaries/equivalent.toml`: mutants that no check could notice, each with the reason.
+//! Reads `tests/canaries/equivalent.toml`: mutants that no check could notice, each with the
+//! reason.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,7 +10,7 @@ use super::mutation_operators::mutant_name;
 use crate::Error;
 
 /// The file, below the root of the project.
-const FILE: &str = "canaries/equivalent.toml";
+const FILE: &str = "tests/canaries/equivalent.toml";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

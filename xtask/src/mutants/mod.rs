@@ -235,7 +235,7 @@ fn choose(
     options: &Options,
 ) -> Result<Vec<usize>, Error> {
     for name in equivalent.difference(&mutants.iter().map(Mutant::name).collect()) {
-        eprintln!("canaries/equivalent.toml: no mutant matches any more: {name}");
+        eprintln!("tests/canaries/equivalent.toml: no mutant matches any more: {name}");
     }
     for form in &options.files {
         if !mutants.iter().any(|mutant| selection::fits(form, &mutant.file)) {

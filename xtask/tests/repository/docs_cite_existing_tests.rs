@@ -40,7 +40,7 @@ fn tests() -> BTreeSet<String> {
 
 fn is_canary(name: &str) -> bool {
     let root = quorate_testing::repository();
-    let (top, file) = (root.join("canaries"), format!("{name}.patch"));
+    let (top, file) = (root.join("tests/canaries"), format!("{name}.patch"));
     let parts = std::fs::read_dir(&top).expect("the folder is part of the repository").flatten();
     let mut folders = parts.map(|part| part.path()).chain([top]);
     folders.any(|folder| !folder.ends_with("independent") && folder.join(&file).is_file())

@@ -175,8 +175,8 @@ pub enum Error {
     },
     /// The model runs the shipped code, in which only canaries can plant mistakes.
     #[error(
-        "model {model} is the shipped code, and makes no mistakes of its own; canaries/README.md tells \
-         how to plant some"
+        "model {model} is the shipped code, and makes no mistakes of its own; \
+         tests/canaries/README.md tells how to plant some"
     )]
     NoMistakes {
         /// The model's name.

@@ -8,7 +8,7 @@
 //! reports.
 //!
 //! If a check rejects a change that harms nobody, the check is wrong. Turn it into a bound, and
-//! keep the change as a control in `canaries/`.
+//! keep the change as a control in `tests/canaries/`.
 
 use std::fmt::{Debug, Display};
 

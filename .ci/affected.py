@@ -64,7 +64,7 @@ def select(paths: list[Path]) -> Selection | None:
             # A manifest can change the features of any crate.
             print(f"{path} may affect anything", file=sys.stderr)
             return None
-        elif path.relative_to(crate.folder).parts[0] in ("tests", "benches"):
+        elif path.relative_to(crate.folder).parts[0] == "tests":
             # Not `testdata`, which the tests of other crates read too.
             add_tests_in(path, crate, selection)
         else:
@@ -88,7 +88,8 @@ def crate_of(path: Path, crates: list[Crate]) -> Crate:
 
 def is_workspace_rust(path: Path) -> bool:
     """Outside `crates`, where some folders have workspaces or programs of their own."""
-    return matches(str(path), "tests/fuzz.rs tests/simulator/* xtask/src/*.rs xtask/tests/*.rs")
+    is_benchmark = path.parent == Path("benches") and path.suffix == ".rs"
+    return is_benchmark or matches(str(path), "tests/fuzz.rs tests/simulator/* xtask/src/*.rs xtask/tests/*.rs")
 
 
 def add_dependents(changed: set[str], crates: list[Crate], selection: Selection) -> None:

@@ -19,8 +19,9 @@ const BANNED_WORDS: [(&str, &str); 10] = [
 #[test]
 fn no_name_has_a_banned_word() {
     let root = quorate_testing::repository();
-    let files =
-        ["crates", "tests", "xtask/src"].map(|folder| rust_files(&root.join(folder))).concat();
+    let files = ["benches", "crates", "tests", "xtask/src"]
+        .map(|folder| rust_files(&root.join(folder)))
+        .concat();
     assert!(files.len() > 100, "the test found only {} files", files.len());
     let mut problems = Vec::new();
     for file in &files {

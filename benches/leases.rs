@@ -1,5 +1,5 @@
 //! What leases cost a leader: granted, renewed and expired through the member, one voter with its
-//! disk in memory. `cargo bench -p quorate-member --bench leases -- 1000000`
+//! disk in memory. `cargo bench --bench leases -- 1000000`
 #![expect(
     clippy::disallowed_methods,
     clippy::print_stdout,

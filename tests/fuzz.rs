@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use quorate_history::program_name;
+use quorate_base::program_name;
 use quorate_sim::Seed;
 use quorate_sim::campaign::{Batch, CampaignOptions, Ended, Failed, Finding, Shard};
 use quorate_sim::cluster::FailureKind;

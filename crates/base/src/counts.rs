@@ -31,3 +31,26 @@ pub fn first_of(shown: usize, items: impl IntoIterator<Item = impl fmt::Display>
         more => format!("{first} and {} more", count(more as u64)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_have_thousands_separators() {
+        for (number, text) in
+            [(0, "0"), (999, "999"), (1_000, "1,000"), (12_345, "12,345"), (1_234_567, "1,234,567")]
+        {
+            assert_eq!(count(number), text);
+        }
+        assert_eq!(plural(1, "operation"), "1 operation");
+        assert_eq!(plural(2_000, "file"), "2,000 files");
+    }
+
+    #[test]
+    fn a_list_counts_only_the_items_that_it_leaves_out() {
+        assert_eq!(first_of(2, 1..1), "");
+        assert_eq!(first_of(2, 1..=2), "1, 2");
+        assert_eq!(first_of(2, 1..=1_002), "1, 2 and 1,000 more");
+    }
+}

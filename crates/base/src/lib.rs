@@ -5,6 +5,7 @@
 //! | `error` | [`Error`]: what is wrong, where, and what to do |
 //! | [`spelling`] | the name that a user may have meant |
 //! | [`units`], [`counts`] | durations, sizes and numbers of things as text |
+//! | [`wrapping`] | texts that fit a terminal |
 //! | [`user_text`], [`program_name`] | the commands that a message names |
 //! | [`advice`] | the settings that a message names, as flags or as the methods of a test |
 //! | [`files`], [`encoding`] | text files as editors save them |
@@ -24,6 +25,7 @@ pub mod spelling;
 pub mod stopwatch;
 pub mod units;
 pub mod user_text;
+pub mod wrapping;
 
 pub use cancellation::Cancellation;
 pub use error::{Error, ErrorKind, Location};

@@ -2,8 +2,8 @@
 
 use std::ffi::OsString;
 
+use quorate_base::Error;
 use quorate_cli_core::output::Log;
-use quorate_history::Error;
 
 /// A command line in which etcd's flags, variables and files have become our flags.
 pub(crate) struct CommandLine {

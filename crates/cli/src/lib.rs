@@ -22,11 +22,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
+use quorate_base::{Error, program_name, secrets};
 use quorate_cli_core::exit_codes::{Exit, conclude};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{ColorWhen, Format, Output, exit_with_usage};
 use quorate_cli_core::{help, invocation};
-use quorate_history::{Error, program_name, secrets};
 
 use args::{Cli, Command, CompletionsArgs};
 use command_line::CommandLine;

@@ -13,9 +13,9 @@
 //! | --- | --- |
 //! | one run | the crate `quorate-world`, all of which this one re-exports |
 //! | random faults | [`nemesis`] |
-//! | many runs | [`campaign`], [`minimize`], [`panics`], [`stopwatch`] |
+//! | many runs | [`campaign`], [`minimize`], [`panics`] |
 //! | tests of your own system | [`fuzz`], [`service`], [`workload`] |
-//! | input files | [`quantity`], `quantity_schemas`, and the re-exported [`document`] and [`files`] |
+//! | input files | [`quantity`], `quantity_schemas`, and the re-exported [`document`] |
 
 pub mod campaign;
 pub mod fuzz;
@@ -28,7 +28,7 @@ pub mod service;
 pub mod upgrade;
 pub mod workload;
 
-pub use quorate_base::{Cancellation, files, stopwatch};
+pub use quorate_base::Cancellation;
 /// The crates for histories, their checker, and disks, so that a system in a world needs no
 /// dependency but this crate.
 pub use quorate_checker as checker;

@@ -1,13 +1,13 @@
 //! The quantities of scenarios and cluster files: `150ms`, `1.5%`, `64KiB`, and ranges like
 //! `100ms..2s`.
 //!
-//! [`quorate_history::units`] parses the values, with its strict syntax.
+//! [`quorate_base::units`] parses the values, with its strict syntax.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-use quorate_history::Error;
-use quorate_history::units::{self, Syntax};
+use quorate_base::Error;
+use quorate_base::units::{self, Syntax};
 use serde::de::{self, Deserialize, Deserializer, SeqAccess, Visitor};
 
 use crate::document::{ONE_OR_LIST, refusal};

@@ -7,7 +7,7 @@
 //!
 //! A [`History`] comes from `recorder`, `reader` or `import`, and `writer` writes it.
 //! `consistency`, `jepsen_workload_names` and `certificate` have the types that the checker and the
-//! verifier share. [`units`] and [`Error`] are those of `quorate-base`.
+//! verifier share. [`Error`] is that of `quorate-base`.
 
 mod certificate;
 mod consistency;
@@ -27,10 +27,8 @@ pub use history::{EventLocation, Header, History};
 pub use import::{FileFormat, ReportError, ReportFile};
 pub use jepsen_workload_names::WorkloadKind;
 #[doc(hidden)]
-pub use quorate_base::spelling::{closest, meant, with_hyphens, with_underscores};
-pub use quorate_base::{Error, ErrorKind, Location, units};
-#[doc(hidden)]
-pub use quorate_base::{counts, program_name, secrets, user_text};
+pub use quorate_base::user_text;
+pub use quorate_base::{Error, ErrorKind, Location};
 pub use quorate_history_events::{
     AlarmAction, AlarmKind, Allows, AuthChange, ClientId, Compare, CompareTarget, Data,
     DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, KeyValue,

@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::counts::plural;
+use quorate_base::wrapping::wrapped;
 use quorate_checker::Verdict;
 use quorate_checker::isolation::{self, AnomalyKind, Dependency, IsolationReport};
 use quorate_history::{Consistency, Data, History, OperationId};
 use serde::Serialize;
 
-use crate::text::{Paint, plural, wrapped};
+use crate::text::Paint;
 use crate::text_timeline::{Row, WIDTH, rows};
 
 /// The text shows at most this many transactions of an anomaly. After as many edges it shows only

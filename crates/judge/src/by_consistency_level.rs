@@ -1,6 +1,7 @@
 //! Judges a history in memory at a consistency level. One pass of the checker gives the verdict,
 //! the anomalies and the evidence.
 
+use quorate_base::Error;
 use quorate_checker::{Guarantee, Options, Verdict, isolation, longest_valid_prefix};
 use quorate_history::{Certificate, Consistency, History, OperationId, WorkloadKind};
 
@@ -12,7 +13,6 @@ use crate::find_and_verify_evidence::{self, Evidence};
 use crate::judgement::{Diagnosis, Support, ValidUntil};
 use crate::limits::Limits;
 use crate::verdict_scope::Scope;
-use quorate_history::Error;
 
 /// Finding the valid prefix takes many further checks, and an anomaly is clear without it. So
 /// longer histories skip it.

@@ -6,11 +6,11 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
+use quorate_base::Error;
 use quorate_history::{Certificate, Consistency, FileFormat, History};
 use serde::{Deserialize, Serialize};
 
 use crate::{find_and_verify_evidence, memory_budget};
-use quorate_history::Error;
 
 const FORMAT: &str = "quorate-certificate";
 const VERSION: u64 = 1;
@@ -99,7 +99,7 @@ fn parse(line: &str, location: &str) -> Result<Line<Proof>, Error> {
             "{location}: it may take more memory than the {} MiB that are left",
             left >> 20
         );
-        return Err(Error::new(what).of_kind(crate::ErrorKind::TooLarge));
+        return Err(Error::new(what).of_kind(quorate_base::ErrorKind::TooLarge));
     }
     let parsed: Line<Proof> = serde_json::from_str(line).map_err(|error| {
         Error::with_remedy(format!("{location}: no certificate: {error}"), remedy)

@@ -7,8 +7,9 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
+use quorate_base::Error;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::shell_path;
 use quorate_history::{
     Event, FileFormat, Header, History, Problem, ReadError, Reader, Remarks, ReportFile,
     WorkloadKind,
@@ -18,7 +19,6 @@ use crate::decompress_and_decode::decode;
 use crate::jepsen_store;
 use crate::memory_budget::MemoryBudget;
 use crate::unchecked_input_notes::{notes, report_lines};
-use quorate_history::Error;
 
 const READ_BUFFER_BYTES: usize = 1 << 18;
 

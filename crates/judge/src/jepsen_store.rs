@@ -3,9 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
+use quorate_base::Error;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::shell_path;
 
 /// The files with the history, the most complete one first.
 const HISTORIES: [&str; 3] = ["history.edn", "history.txt", "jepsen.log"];

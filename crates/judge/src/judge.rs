@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use quorate_base::Error;
 use quorate_checker::Verdict;
 use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value, WorkloadKind};
 
@@ -18,7 +19,6 @@ use crate::memory_budget::MemoryBudget;
 use crate::streaming;
 use crate::tried_changes::{TriedChanges, have_balances_changed};
 use crate::verdict_scope::{Coverage, Scope};
-use quorate_history::Error;
 
 /// Judges histories. Its options are those of `quorate check`; `None` stands for an option's
 /// default.

@@ -2,9 +2,10 @@
 
 use std::fmt::{self, Display};
 
+use quorate_base::counts::plural;
+use quorate_base::units::ExactNanos;
 use quorate_checker::isolation::IsolationReport;
 use quorate_checker::{AnomalyClass, Verdict, VerdictPerGuarantee};
-use quorate_history::units::ExactNanos;
 use quorate_history::{Effect, EventKind, EventLocation, History, Model, OperationId, Time};
 use quorate_page::Finding;
 use serde::Serialize;
@@ -15,7 +16,7 @@ use crate::counterexample_report::Counterexample;
 use crate::explain_violation::Explanation;
 use crate::guarantee_report;
 use crate::headline::with_details;
-use crate::text::{Paint, plural, sentence};
+use crate::text::{Paint, sentence};
 use crate::unchecked_input_notes::{self, notes, report_lines};
 use crate::verdict_scope::Scope;
 

@@ -60,9 +60,9 @@ pub use certificate_files::Proof;
 pub use headline::failure_message;
 pub use judge::Judge;
 pub use judgement::Judgement;
+pub use quorate_base::{Error, ErrorKind};
 pub use quorate_checker::Verdict;
 /// The types of histories and their recorder, so that a user needs no dependency but this crate.
 pub use quorate_history as history;
 pub use quorate_history::Consistency;
-pub use quorate_history::{Error, ErrorKind};
 pub use verification::Verification;

@@ -5,6 +5,7 @@
 use std::cell::RefCell;
 use std::path::Path;
 
+use quorate_base::Error;
 use quorate_checker::{
     Options, StreamingReport, Verdict, VerdictPerGuarantee, Violation, check_while_reading,
 };
@@ -15,7 +16,6 @@ use crate::input::{self, name_of};
 use crate::judgement::{Diagnosis, Judgement, ValidUntil};
 use crate::tried_changes::TriedChanges;
 use crate::verdict_scope::Scope;
-use quorate_history::Error;
 
 /// `None` if the history has to be read as a whole, or is not of the `requested` model.
 pub(crate) fn judge(

@@ -1,10 +1,6 @@
-//! Colors, numbers and sentences, as reports print them.
+//! Colors and sentences, as reports print them.
 
 use std::fmt;
-
-#[doc(hidden)]
-pub use quorate_base::counts::first_of;
-pub use quorate_base::counts::{count, plural};
 
 /// Puts text in color, or leaves it alone.
 #[derive(Clone, Copy, Debug)]
@@ -58,45 +54,5 @@ pub(crate) fn sentence(prefix: &str, text: &str) -> String {
     match first {
         Some(first) => format!("{}{}.", first.to_uppercase(), letters.as_str()),
         None => format!("{prefix}{text}."),
-    }
-}
-
-/// Lines of at most `width` characters, broken between words.
-pub fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is one");
-        if line.is_empty() {
-            *line += word;
-        } else if line.chars().count() + 1 + word.chars().count() <= width {
-            line.push(' ');
-            *line += word;
-        } else {
-            lines.push(word.to_owned());
-        }
-    }
-    lines
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn counts_have_thousands_separators() {
-        for (number, text) in
-            [(0, "0"), (999, "999"), (1_000, "1,000"), (12_345, "12,345"), (1_234_567, "1,234,567")]
-        {
-            assert_eq!(count(number), text);
-        }
-        assert_eq!(plural(1, "operation"), "1 operation");
-        assert_eq!(plural(2_000, "file"), "2,000 files");
-    }
-
-    #[test]
-    fn a_list_counts_only_the_items_that_it_leaves_out() {
-        assert_eq!(first_of(2, 1..1), "");
-        assert_eq!(first_of(2, 1..=2), "1, 2");
-        assert_eq!(first_of(2, 1..=1_002), "1, 2 and 1,000 more");
     }
 }

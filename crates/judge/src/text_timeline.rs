@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_history::units::TimeUnit;
+use quorate_base::units::TimeUnit;
 use quorate_history::{ClientId, EventKind, EventLocation, History, Op, OperationId, Step};
 use quorate_page::{Phrase, Wording};
 use serde::Serialize;

@@ -1,8 +1,7 @@
 //! The notes of a report: the parts of a file that no verdict covers, and the assumptions about it.
 
+use quorate_base::counts::{count, plural};
 use quorate_history::{EventCount, Remarks};
-
-use crate::text::{count, plural};
 
 /// The text names at most this many clients.
 const MAX_NAMED_CLIENTS: usize = 20;
@@ -95,7 +94,7 @@ pub(crate) fn notes(name: &str, remarks: &Remarks, is_invalid: bool) -> Vec<Stri
         ));
     }
     if let Some(value) = remarks.doubtful_initial.as_ref().filter(|_| is_invalid) {
-        let word = quorate_history::user_text::shell_word(value.to_string());
+        let word = quorate_base::user_text::shell_word(value.to_string());
         notes.push(format!(
             "{name}: if registers start with {value}, which is read before anybody wrote it, say so with \
              --initial{}{word}", if word.starts_with('-') { '=' } else { ' ' }

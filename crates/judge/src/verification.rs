@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use quorate_base::Error;
 use quorate_history::Remarks;
 use serde::Serialize;
 
@@ -11,7 +12,6 @@ use crate::find_and_verify_evidence::{self, Refusal};
 use crate::input::{self, name_of};
 use crate::memory_budget::MemoryBudget;
 use crate::unchecked_input_notes::{in_words, notes};
-use quorate_history::Error;
 
 /// Whether a certificate proves its verdict. It serializes as fields of `quorate verify`'s JSON.
 #[derive(Clone, Debug, Serialize)]

@@ -34,7 +34,6 @@ pub use document::{DocumentError, Location};
 pub use generate::generate;
 /// The world in which the cluster lives.
 pub use quorate_engine as engine;
-use quorate_engine::files;
 pub use quorate_engine::{Seed, SeedError, document, fuzz, panics};
 /// The simulated disks, as a process writes to them and starts from them.
 pub use quorate_vfs as disk;

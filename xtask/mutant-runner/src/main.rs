@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_base::stopwatch::CpuStopwatch;
 use quorate_sim::Seed;
 use quorate_sim::engine::campaign::FailureKind;
 use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_sim::engine::stopwatch::CpuStopwatch;
 use quorate_sim::scenario::Scenario;
 use serde_json::json;
 

@@ -3,9 +3,8 @@
 use std::fmt;
 use std::path::Path;
 
-use quorate_engine::files;
-use quorate_history::Location;
-use quorate_history::user_text::printable;
+use quorate_base::user_text::printable;
+use quorate_base::{Location, files};
 
 /// A line of a file, with the column of an error.
 #[derive(Debug)]

@@ -3,11 +3,11 @@
 use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
 
+use quorate_base::Error;
 use quorate_engine::campaign::FailureKind;
 use quorate_engine::campaign::{Assurance, Ended, Report, Shortcoming, Standing};
 
 use crate::output::Output;
-use quorate_history::Error;
 
 /// The outcome of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

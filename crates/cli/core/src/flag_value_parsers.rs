@@ -6,11 +6,9 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use quorate_base::spelling::{with_hyphens, with_underscores};
+use quorate_base::units::{self, Syntax};
 use quorate_engine::{Seed, SeedError};
-pub use quorate_history::units::RoundedNanos;
-use quorate_history::units::{self, Syntax};
-use quorate_history::{with_hyphens, with_underscores};
-pub use quorate_judge::text::{count, first_of, plural};
 
 /// Reads a positive duration whose nanoseconds fit a `u64`.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {

@@ -12,9 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use quorate_engine::Cancellation;
-
-use quorate_history::Error;
+use quorate_base::{Cancellation, Error};
 
 /// The exit code that a shell reports for a program killed by ^C.
 const KILLED_BY_INTERRUPT: i32 = 130;

@@ -3,8 +3,8 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use quorate_history::program_name::INSTALLED;
-use quorate_history::user_text::shell_path;
+use quorate_base::program_name::INSTALLED;
+use quorate_base::user_text::shell_path;
 
 /// `quorate` if a shell finds this program by that name, and otherwise the path that has started it.
 pub fn as_started() -> String {

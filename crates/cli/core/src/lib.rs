@@ -19,5 +19,3 @@ pub mod invocation;
 pub mod output;
 pub mod progress;
 mod upgrade_counts;
-
-pub use quorate_history::Error;

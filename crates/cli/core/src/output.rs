@@ -10,15 +10,12 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use clap::{Args, ValueEnum};
-use quorate_history::secrets;
-use quorate_history::user_text::printable;
-pub use quorate_judge::text::wrapped;
+use quorate_base::user_text::printable;
+use quorate_base::{Error, secrets};
 
 use crate::help::heading::REPORTING;
 pub use quorate_judge::text::Paint;
 use serde::Serialize;
-
-use quorate_history::Error;
 
 /// The options that every command takes.
 #[derive(Clone, Copy, Debug, Args)]

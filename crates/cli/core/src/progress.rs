@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use quorate_history::user_text::printable;
+use quorate_base::user_text::printable;
 
 /// The maximum refresh rate of the bar.
 const DRAWS_PER_SECOND: u8 = 10;

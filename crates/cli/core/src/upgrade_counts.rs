@@ -1,11 +1,10 @@
 //! How many runs of a campaign have completed their upgrade.
 
+use quorate_base::counts::{count, plural};
 use quorate_engine::Count;
 use quorate_engine::campaign::{ScenarioReport, Shortcoming, Tally};
 use quorate_engine::upgrade::Strategy;
 use serde_json::{Value, json};
-
-use crate::flag_value_parsers::{count, plural};
 
 /// Each is a number of runs.
 #[derive(Clone, Copy, Debug)]

@@ -10,12 +10,12 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use quorate_base::{Error, program_name};
 use quorate_cli_core::commands::{HistoryCommand, replay, shrink};
 use quorate_cli_core::exit_codes::{Exit, conclude};
 use quorate_cli_core::output::{ColorWhen, Format, GlobalArgs, Output, exit_with_usage};
 use quorate_cli_core::{help, invocation};
 use quorate_cli_sim::{MistakeArg, SimulatorCommand};
-use quorate_history::{Error, program_name};
 
 /// The allocator of the whole program, so that a campaign is as fast here as there.
 #[global_allocator]

@@ -6,11 +6,10 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::{env, io};
 
+use quorate_base::{Error, files};
 use quorate_cli_core::commands::replay::repro_file;
 use quorate_cli_core::help;
 use quorate_engine::campaign::repro::Head;
-use quorate_engine::files;
-use quorate_history::Error;
 
 use crate::own_build::{self, repository};
 

@@ -15,9 +15,9 @@ mod steer;
 mod validate_trace;
 
 use clap::Subcommand;
+use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 
 pub use self::mistake_arg::MistakeArg;
 use self::model::ModelArgs;

@@ -2,8 +2,8 @@
 
 use clap::Args;
 use clap::builder::{PossibleValue, TypedValueParser};
+use quorate_base::Error;
 use quorate_cli_core::flag_value_parsers::one_of;
-use quorate_history::Error;
 use quorate_sim::schedule::Mistake;
 
 #[derive(Debug, Args)]

@@ -4,9 +4,9 @@
 use std::fs;
 use std::path::Path;
 
+use quorate_base::Error;
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 use quorate_page::picture::{Caption, Picture};
 
 /// What the report of a counterexample says if nobody has asked for the page.

@@ -1,11 +1,11 @@
 //! `quorate replay` and `quorate shrink`, for runs of the simulator and counterexamples of models.
 
+use quorate_base::Error;
 use quorate_cli_core::commands::replay::{Replay, RunArgs, Wording, repro_file};
 use quorate_cli_core::commands::shrink::{self, ShrinkArgs};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::{repro, subject};
-use quorate_history::Error;
 use quorate_sim::repro::is_steered;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::{Schedule, Steered};

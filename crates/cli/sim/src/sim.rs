@@ -3,11 +3,11 @@
 use std::num::{NonZeroU64, NonZeroUsize};
 
 use clap::Args;
+use quorate_base::Error;
 use quorate_cli_core::campaign::{self, CampaignArgs, Extras, Pairs, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_count;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_sim::campaign::{feature_pairs, pairs};
 use quorate_sim::scenario::Scenario;
 use serde_json::json;

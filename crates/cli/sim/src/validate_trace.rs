@@ -8,10 +8,10 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_page::trace::{Kind, TraceEvent};
 use quorate_spec::trace::{
     Body, End, Event, Group, Message, Role, Run, ServerId, ServerState, Voters,

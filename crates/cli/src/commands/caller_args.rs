@@ -5,11 +5,11 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use clap::Args;
+use quorate_base::user_text::shell_word;
+use quorate_base::{Error, secrets};
 use quorate_cli_core::campaign::{CampaignArgs, recorded_day};
 use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
 use quorate_engine::Nanos;
-use quorate_history::user_text::shell_word;
-use quorate_history::{Error, secrets};
 use quorate_run_test::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
 
 pub(super) const EACH_RUN: &str = "Each run";

@@ -3,12 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_base::user_text::shell_word;
+use quorate_base::{Error, files};
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
-use quorate_engine::files;
-use quorate_history::Error;
-use quorate_history::user_text::shell_word;
 use quorate_run_core::{Cluster, ClusterFindings, ComposeFiles, ImageSources};
 use serde::Deserialize as _;
 

@@ -5,10 +5,11 @@ use std::fmt::Write as _;
 use std::sync::Once;
 
 use clap::Args;
+use quorate_base::wrapping::wrapped;
 use quorate_cli_core::build_info;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_judge::text::{Paint, wrapped};
+use quorate_judge::text::Paint;
 use quorate_run_core::host_check::{self, Finding, Status};
 use serde::Serialize;
 

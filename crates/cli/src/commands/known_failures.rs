@@ -1,12 +1,12 @@
 //! `--known-failure`, which the commands that run programs share.
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::secrets::reveal;
+use quorate_base::user_text::shell_word;
 use quorate_cli_core::help::heading;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{MarkKind, Record};
-use quorate_history::Error;
-use quorate_history::secrets::reveal;
-use quorate_history::user_text::shell_word;
 use quorate_run_core::Cluster;
 
 #[derive(Clone, Debug, Default, Args)]

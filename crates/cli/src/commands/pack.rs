@@ -4,15 +4,15 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::counts::plural;
+use quorate_base::user_text::{shell_path, shell_word};
 use quorate_cli_core::build_info;
 use quorate_cli_core::commands::replay::repro_file;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::repro;
-use quorate_history::Error;
-use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run_core::Plan;
 use quorate_run_core::archive::{Allowed, Packed, pack};
 use serde_json::json;

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::campaign::{
     self, CampaignArgs, CampaignFindings, ClusterDetail, SummaryList, junit,
 };
@@ -14,8 +16,6 @@ use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 use quorate_run_core::{Cluster, ClusterFindings, LiveStatus, assurance_of};
 
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};

@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
+use quorate_base::Error;
 use quorate_cli_core::commands::replay::RunArgs;
 use quorate_cli_core::commands::shrink::ShrinkArgs;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 
 use crate::command_line::CommandLine;
 

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use quorate_history::secrets;
+use quorate_base::secrets;
 use serde::Serialize;
 
 /// Writes `page` with each part in place of the comment that has its name. They come in this order.

@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
+use quorate_base::Error;
+use quorate_base::user_text::shell_path;
 
 use super::jobs::task::schedule_of;
 use super::subject::{RunFor, Schedule, Store as _, Subject};

@@ -7,8 +7,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use std::{process, thread};
 
-use quorate_history::user_text::printable;
-use quorate_judge::text::plural;
+use quorate_base::counts::plural;
+use quorate_base::user_text::printable;
 
 use super::main_loop::Campaign;
 use super::subject::Subject;

@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use quorate_history::Error;
+use quorate_base::Error;
+use quorate_base::stopwatch::Stopwatch;
 
 use super::jobs::task::schedule_of;
 use super::jobs::workers::{Spawn, Workers};
@@ -23,7 +24,6 @@ use super::subject::{Schedule as _, Store as _, Subject};
 use super::{
     CampaignOptions, Counted, Ended, Failed, Findings, Found, NoFindings, Report, Searches,
 };
-use crate::stopwatch::Stopwatch;
 
 /// The function that a campaign calls after each counted run. It gets the report up to that run,
 /// and how the run failed, if it did. The campaign goes on meanwhile. The function may add to the

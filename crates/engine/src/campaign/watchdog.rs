@@ -15,12 +15,11 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
 
-use quorate_history::Error;
+use quorate_base::stopwatch::{CpuStopwatch, charge};
+use quorate_base::{Error, files};
 use quorate_shrink::pulse::{self, Pulse};
 
 use super::{Failure, Outcome};
-use crate::files;
-use crate::stopwatch::{CpuStopwatch, charge};
 
 /// The processor time after which a step of the store's simulator is stuck. Most take microseconds.
 pub const MAX_STEP_TIME: Duration = Duration::from_secs(5);

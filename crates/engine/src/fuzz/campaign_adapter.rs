@@ -5,8 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_history::user_text::shell_word;
-use quorate_history::{Error, OperationId};
+use quorate_base::Error;
+use quorate_base::user_text::shell_word;
+use quorate_history::OperationId;
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::subject::{self, Describe, RunFor, Schedule, Shrink, Store};

@@ -11,15 +11,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{env, thread};
 
-use quorate_history::units::{self, Syntax};
-use quorate_history::user_text::printable;
-use quorate_judge::text::plural;
+use quorate_base::counts::plural;
+use quorate_base::files;
+use quorate_base::units::{self, Syntax};
+use quorate_base::user_text::printable;
 
 use super::campaign_adapter::{Test, TestPlan};
 use super::{Found, Subject};
 use crate::campaign::subject::{RunFor, Schedule as _, Shrink as _, Subject as _};
 use crate::campaign::{self, Program, Report, ShrinkLimits};
-use crate::{Seed, document, files};
+use crate::{Seed, document};
 
 /// Runs this many seeds on all processors, and begins none after `within`. Prints what they did.
 ///

@@ -6,10 +6,11 @@
 
 use std::ops::Range;
 
+use quorate_base::Location;
 use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
-use super::{DocumentError, GENERAL_REMEDY, Location, deserialize, error_at, locate, normalized};
+use super::{DocumentError, GENERAL_REMEDY, deserialize, error_at, locate, normalized};
 
 /// A value that parses, but is out of range or conflicts with others.
 #[derive(Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::ops::{Add, AddAssign, Mul};
 
-use quorate_history::units::{ExactNanos, TimeUnit};
+use quorate_base::units::{ExactNanos, TimeUnit};
 use serde::{Deserialize, Serialize};
 
 /// A length of time in nanoseconds.

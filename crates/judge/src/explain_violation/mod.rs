@@ -6,6 +6,8 @@ mod wrong_answer_headline;
 
 use std::collections::BTreeSet;
 
+use quorate_base::counts::plural;
+use quorate_base::wrapping::wrapped;
 use quorate_checker::isolation::Anomaly;
 use quorate_checker::{AnomalyClass, Cause, Late, Options, Reasons, Violation, reasons};
 use quorate_history::{
@@ -16,7 +18,7 @@ use quorate_page::{Ending, Wording, format_of};
 use serde::Serialize;
 
 use crate::headline;
-use crate::text::{Paint, plural, sentence, wrapped};
+use crate::text::{Paint, sentence};
 use crate::text_timeline::{Row, WIDTH, draw, rows};
 
 /// At most this many operations are drawn, the last ones.

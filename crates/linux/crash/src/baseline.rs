@@ -8,8 +8,8 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use quorate_base::Error;
 use quorate_engine::{Nanos, Seed};
-use quorate_history::Error;
 use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::kernel::ExitStatus;
 use quorate_run_core::plan::Plan;

@@ -1,6 +1,6 @@
 //! Looks at the undisturbed command for what could make a pass worthless.
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_linux::fault_points::FileOperation;
 use quorate_run_core::plan::Plan;
 

@@ -5,9 +5,9 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Fault, Nanos, ScheduledFault, Seed};
-use quorate_history::Error;
 use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_linux::kernel::ExitStatus;

@@ -14,8 +14,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::Error;
 use quorate_engine::{Nanos, Seed, WorldTime};
-use quorate_history::Error;
 use quorate_linux::fault_points::{FileOperation, Onset, OperationKind, PointFault};
 use quorate_linux::loss_states::{LossState, LossStates, PossibleLoss};
 use quorate_run_core::plan::{FaultTrigger, Plan};

@@ -5,9 +5,9 @@ use std::any::Any;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::quantity::Choices;
 use quorate_engine::{Nanos, Seed};
-use quorate_history::Error;
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::Scheduling;
 use quorate_run_core::cluster::{Cluster, Description, MachinesSpec, Planner};

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Report;
-use quorate_history::Error;
 use quorate_run_core::cluster::Cluster;
 
 use super::findings::SweepFindings;

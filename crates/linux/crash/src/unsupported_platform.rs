@@ -1,6 +1,6 @@
 //! Stands in for `pairing` and `examination` on systems that cannot simulate.
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_linux::fault_points::FileOperation;
 use quorate_linux::host_check::unsupported;
 use quorate_linux::loss_states::LossStates;

@@ -1,7 +1,7 @@
 //! Says why a command or its check fails without any fault, and what to do about that.
 
-use quorate_history::Error;
-use quorate_history::user_text::printable;
+use quorate_base::Error;
+use quorate_base::user_text::printable;
 use quorate_linux::kernel::{RequestKind, UnmetRequest};
 use quorate_run_core::failures::early_exit::LastLines;
 use quorate_run_core::simulation::Context;

@@ -6,8 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_base::counts::{first_of, plural};
 use quorate_engine::campaign::RunCounts;
-use quorate_engine::judge::text::{first_of, plural};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

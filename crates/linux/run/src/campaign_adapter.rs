@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::Error;
+use quorate_base::user_text::printable;
 use quorate_engine::campaign::subject::{
     Describe, Guide, RunFor, Schedule, Shrink, Store, Subject,
 };
@@ -17,8 +19,6 @@ use quorate_engine::campaign::{
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
-use quorate_history::Error;
-use quorate_history::user_text::printable;
 use quorate_linux::host_files::HostFiles;
 
 use crate::failures::known_failures::names_of_command;

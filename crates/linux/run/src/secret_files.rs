@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use percent_encoding::percent_decode_str;
-use quorate_engine::files;
-use quorate_history::secrets::{self, assignments, is_plain_word, is_secret, is_secret_by_name};
+use quorate_base::files;
+use quorate_base::secrets::{self, assignments, is_plain_word, is_secret, is_secret_by_name};
 use serde::Deserialize;
 use serde_json::Value;
 

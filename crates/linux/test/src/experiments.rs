@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_engine::Cancellation;
+use quorate_base::Cancellation;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_engine::campaign::{Outcome, Signature};
 use quorate_run_core::failures::assertion::Assertion;

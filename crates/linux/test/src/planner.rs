@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use quorate_base::Cancellation;
 use quorate_engine::campaign::Fork;
-use quorate_engine::{Cancellation, Nanos, NoiseSeed, Seed, Stream, WorldTime};
+use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::conditions::RandomSeeds;
 use quorate_run_core::cluster::{Cluster, Planner};
 use quorate_run_core::front_ends::caller;

@@ -15,10 +15,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_engine::campaign::{Failure, Findings as _, NO_CHECK, Outcome, Signature};
 use quorate_engine::{Nanos, Seed};
-use quorate_history::Error;
 use quorate_linux::machine_settings::Stall;
 use quorate_linux::places::SourceLine;
 use quorate_run_core::cluster::Cluster;

@@ -5,13 +5,13 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
 use quorate_engine::campaign::watchdog::{MAX_STEP_TIME, run_watched};
 use quorate_engine::campaign::{self, Expected, Outcome, Shrinker, Size};
-use quorate_engine::judge::text::plural;
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{NodeId, ScheduledFault, Seed};
-use quorate_history::Error;
 
 use crate::chronicle::{self, Happening};
 use crate::nodes::NodeKind;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
 use quorate_engine::campaign::watchdog::{MAX_STEP_TIME, run_watched};
 use quorate_engine::campaign::{self, Expected, Happening, Outcome, Shrinker, Size};
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{NodeId, ScheduledFault, Seed};
-use quorate_history::Error;
 
 use crate::campaign_adapter::{describe, impossible};
 use crate::nodes::NodeKind;

@@ -22,8 +22,9 @@ use std::path::Path;
 pub(crate) use kv::ActionKind;
 pub(crate) use leases::HoldersSpec;
 pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
+use quorate_base::files;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::shell_path;
 use thiserror::Error;
 pub(crate) use toml_tables::{LimitsSpec, Spec};
 
@@ -31,7 +32,6 @@ use crate::document::{self, DocumentError};
 use crate::engine::TraceHash;
 use crate::engine::campaign::Weight;
 pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
-use crate::files;
 use crate::schedule::{Mistake, is_name};
 
 macro_rules! with_texts {
@@ -99,7 +99,7 @@ pub enum ScenarioError {
 }
 
 impl ScenarioError {
-    fn to_user_error(&self) -> quorate_history::Error {
+    fn to_user_error(&self) -> quorate_base::Error {
         let (what, remedy) = match self {
             ScenarioError::Unknown { name, hint, known } => (
                 format!("there is no scenario '{name}'"),
@@ -115,7 +115,7 @@ impl ScenarioError {
             ),
             ScenarioError::Invalid(error) => return error.clone().into(),
         };
-        quorate_history::Error::with_remedy(what, remedy)
+        quorate_base::Error::with_remedy(what, remedy)
     }
 }
 
@@ -147,7 +147,7 @@ impl Scenario {
         if name == LONG {
             return Scenario::long();
         }
-        let shipped = quorate_history::meant(name, SHIPPED.iter().map(|(name, _)| *name));
+        let shipped = quorate_base::spelling::meant(name, SHIPPED.iter().map(|(name, _)| *name));
         if let Some((name, text)) = SHIPPED.iter().find(|(name, _)| Some(*name) == shipped) {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
         }
@@ -162,7 +162,7 @@ impl Scenario {
             }
             return Scenario::read(name, &text);
         }
-        let hint = match quorate_history::closest(name, Scenario::shipped_names()) {
+        let hint = match quorate_base::spelling::closest(name, Scenario::shipped_names()) {
             Some(close) => format!("did you mean '{close}'? Give one of"),
             None => "give one of".to_owned(),
         };
@@ -247,7 +247,7 @@ fn hash(text: &str) -> TraceHash {
     hash
 }
 
-impl From<ScenarioError> for quorate_history::Error {
+impl From<ScenarioError> for quorate_base::Error {
     fn from(error: ScenarioError) -> Self {
         error.to_user_error()
     }

@@ -317,15 +317,15 @@ impl<'de> Deserialize<'de> for Reachable {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Reachable, D::Error> {
         let name = String::deserialize(deserializer)?;
         let known = Reachable::names();
-        if let Some(name) = quorate_history::meant(&name, known.clone()) {
+        if let Some(name) = quorate_base::spelling::meant(&name, known.clone()) {
             return Ok(Reachable(name.to_owned()));
         }
-        let hint = match quorate_history::closest(&name, known.clone()) {
+        let hint = match quorate_base::spelling::closest(&name, known.clone()) {
             Some(close) => format!("did you mean '{close}'?"),
             None => format!("known are {}", known.collect::<Vec<_>>().join(", ")),
         };
         let what = format!("there is no coverage point or count '{name}'");
-        Err(quorate_engine::document::refusal(quorate_history::Error::with_remedy(what, hint)))
+        Err(quorate_engine::document::refusal(quorate_base::Error::with_remedy(what, hint)))
     }
 }
 

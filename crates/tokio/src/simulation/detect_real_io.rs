@@ -10,7 +10,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_engine::stopwatch::Stopwatch;
+use quorate_base::stopwatch::Stopwatch;
 
 /// A thread that was neither running nor ready to run for this long has blocked.
 const MIN_BLOCKED_TIME: Duration = Duration::from_millis(100);

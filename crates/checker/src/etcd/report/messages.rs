@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use quorate_history::units::ExactNanos;
+use quorate_base::units::ExactNanos;
 use quorate_history::{
     Compare, CompareTarget, Data, EtcdOp, KeyValue, LeaseId, OperationId, Relation, Watch,
 };

@@ -1,10 +1,10 @@
 //! Shows the [`Assurance`] of a pass in a summary, the same way for every command.
 
+use quorate_base::counts::plural;
+use quorate_base::user_text::printable;
+use quorate_base::wrapping::wrapped;
 use quorate_engine::campaign::{Assurance, Standing};
-use quorate_history::user_text::printable;
-use quorate_judge::text::wrapped;
 
-use crate::flag_value_parsers::plural;
 use crate::output::Paint;
 
 /// Lines of at most `width` columns, each with its label. Only the first of a condition has one.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use quorate_base::advice::verbose_has_all;
+use quorate_base::counts::{count, plural};
+use quorate_base::user_text::printable;
 use quorate_engine::campaign::{Call, CallTable};
-use quorate_history::user_text::printable;
 
 use super::searches::ByScenario;
-use crate::flag_value_parsers::{count, plural};
 
 /// With these the summary of a pass still fits on a screen.
 const MAX_LINES: usize = 4;

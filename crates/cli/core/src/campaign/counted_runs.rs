@@ -9,11 +9,10 @@
 use std::collections::BTreeMap;
 
 use quorate_base::advice::Setting;
+use quorate_base::counts::{count, plural};
+use quorate_base::user_text::printable;
 use quorate_engine::campaign::{MarkKind, Tally};
-use quorate_history::user_text::printable;
 use serde_json::{Value, json};
-
-use crate::flag_value_parsers::{count, plural};
 
 /// How many entries of a list a summary has without `--verbose`.
 const MAX_ENTRIES_LISTED: usize = 8;

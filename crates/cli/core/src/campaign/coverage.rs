@@ -14,11 +14,10 @@
 use std::cmp::Reverse;
 use std::fmt;
 
+use quorate_base::counts::{count, plural};
+use quorate_base::user_text::printable;
 use quorate_engine::campaign::{Coverage, Search, SourceCoverage, SourceFile};
-use quorate_history::user_text::printable;
 use serde_json::{Value, json};
-
-use crate::flag_value_parsers::{count, plural};
 
 /// A summary names this many files, programs, and unreached parts of a file.
 const MAX_FILES: usize = 3;

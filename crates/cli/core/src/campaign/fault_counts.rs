@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::counts::{count, plural};
+use quorate_base::wrapping::wrapped;
 use quorate_engine::Count;
 use quorate_engine::campaign::Tally;
-use quorate_judge::text::wrapped;
-
-use crate::flag_value_parsers::{count, plural};
 
 /// The counts, with each fault named as in a cluster file. JSON keeps the counters' own names.
 pub(super) fn renamed(total: &Tally) -> BTreeMap<String, u64> {

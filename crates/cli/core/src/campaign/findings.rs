@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use quorate_base::Error;
 use quorate_engine::campaign::{Findings, ScenarioReport};
-use quorate_history::Error;
 use serde_json::{Value, json};
 
 /// Findings as a record has them, by the names of its scenarios.

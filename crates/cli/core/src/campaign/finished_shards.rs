@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
+use quorate_base::Error;
+use quorate_base::stopwatch::Stopwatch;
 use quorate_engine::campaign::Record;
-use quorate_engine::stopwatch::Stopwatch;
-use quorate_history::Error;
 
 use super::shared_directory::ShardFolder;
 use crate::output::Output;

@@ -6,17 +6,16 @@ use std::path::Path;
 
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
+use quorate_base::counts::plural;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::{printable, shell_path};
+use quorate_base::{Error, files};
 use quorate_engine::campaign::{
     Assurance, Ended, FailureKind, Finding, Report, ScenarioReport, Standing,
 };
-use quorate_engine::files;
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::{printable, shell_path};
 
 use super::report_file::JUNIT;
 use crate::exit_codes::{Exit, shortcomings};
-use crate::flag_value_parsers::plural;
 
 const NOT_ENDED: &str = "the campaign has not ended";
 

@@ -3,9 +3,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorate_base::{Error, files};
 use quorate_engine::campaign::SourceFile;
-use quorate_engine::files;
-use quorate_history::Error;
 
 use super::coverage::{Covered, Share};
 use crate::output::Output;

@@ -7,17 +7,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{io, mem};
 
+use quorate_base::Error;
 use quorate_base::advice::Setting;
+use quorate_base::counts::{count, plural};
+use quorate_base::program_name::quorate;
+use quorate_base::stopwatch::{Stopwatch, process_time};
+use quorate_base::user_text::shell_path;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
     Assurance, CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Searches,
     ShrinkLimits, investigate_failure, write_schedule,
 };
-use quorate_engine::stopwatch::{Stopwatch, process_time};
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
 
 use super::findings::Stored;
 use super::pooling::{AfterRun, Pooling};
@@ -26,7 +27,6 @@ use super::shared_directory::{Ending, ShardFolder};
 use super::{grid, recorded_day, searches};
 use crate::build_info;
 use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{count, plural};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;

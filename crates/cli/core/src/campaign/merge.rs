@@ -14,13 +14,13 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use quorate_base::Error;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::shell_path;
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
     Ended, Findings, MergeError, Merged, Overlap, Record, Report, merge, uneven_shards,
 };
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
 
 use super::coverage::Covered;
 use super::reporter::Reporter;

@@ -33,15 +33,16 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args};
+use quorate_base::Error;
+use quorate_base::counts::plural;
+use quorate_base::stopwatch::Stopwatch;
+use quorate_base::user_text::shell_path;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
     self, Assurance, Batch, CampaignOptions, Ended, Findings, NoFindings, Plan, Record, Report,
     Searches, Shard, ShardError,
 };
-use quorate_engine::stopwatch::Stopwatch;
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 
 pub use self::assurance::{assurance_rows, qualified_pass};
 pub use self::counted_runs::{SummaryList, known_failure_lines, mark_warnings, unmet_requests};
@@ -58,7 +59,7 @@ use self::summary::Detail;
 pub use self::tables::Pairs;
 use crate::build_info;
 use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{parse_count, parse_duration, parse_seed, plural};
+use crate::flag_value_parsers::{parse_count, parse_duration, parse_seed};
 use crate::help::heading;
 use crate::interrupt::Interrupt;
 use crate::output::Output;

@@ -19,12 +19,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{io, iter, thread};
 
+use quorate_base::files;
+use quorate_base::stopwatch::Stopwatch;
+use quorate_engine::Seed;
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
     CampaignOptions, Program, Report, Search, Searches, Shard, from_saved_json,
 };
-use quorate_engine::stopwatch::Stopwatch;
-use quorate_engine::{Seed, files};
 use serde::{Deserialize, Serialize};
 
 use super::shared_directory::ShardFolder;

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_base::Error;
 use quorate_engine::campaign::Record;
-use quorate_history::Error;
 
 use super::shared_directory::ShardFolder;
 

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use quorate_engine::files;
-use quorate_history::Error;
+use quorate_base::{Error, files};
 
 /// A flag that names a report, and how to recognise an earlier one.
 pub(super) struct ReportFlag {

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use quorate_base::Error;
+use quorate_base::counts::{count, plural};
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
     Counter, Coverage, Finding, Record, Report, RunName, Search, Searches,
@@ -10,8 +12,6 @@ use quorate_engine::campaign::{
 use serde_json::{Value, json};
 
 use super::coverage::Covered;
-use crate::flag_value_parsers::{count, plural};
-use quorate_history::Error;
 
 /// The searches by the names of their scenarios.
 pub(super) type ByScenario = BTreeMap<String, Search>;

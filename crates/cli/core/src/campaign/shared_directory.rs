@@ -6,9 +6,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_base::files;
 use quorate_engine::campaign::Shard;
 use quorate_engine::campaign::from_saved_json;
-use quorate_engine::files;
 use serde::{Deserialize, Serialize};
 
 const ENDING_FILE: &str = "ended.json";

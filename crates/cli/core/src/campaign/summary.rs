@@ -4,15 +4,17 @@
 use std::fmt::Write;
 
 use quorate_base::advice::{Setting, verbose_has_all};
+use quorate_base::counts::{count, plural};
+use quorate_base::program_name::quorate;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::{printable, shell_path};
+use quorate_base::wrapping::wrapped;
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
     Assurance, Counter, Ended, Finding, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Standing,
     Tally,
 };
 use quorate_engine::trace::excerpt;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::{printable, shell_path};
-use quorate_judge::text::wrapped;
 use serde_json::{Value, json};
 
 use super::assurance::{assurance_rows, qualified_pass};
@@ -23,7 +25,6 @@ use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
 use super::{calls, counted_runs, fault_counts};
 use crate::exit_codes::shortcomings;
-use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::{Output, Paint};
 use crate::upgrade_counts::UpgradeCounts;
 

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use quorate_base::counts::{count, plural};
+use quorate_base::units::RoundedNanos;
+use quorate_base::wrapping::wrapped;
 use quorate_engine::campaign::{Finding, MarkKind, Report, ScenarioReport, Tally};
-use quorate_judge::text::wrapped;
 
 use super::fault_counts;
-use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::Paint;
 
 /// With the spaces before and between its two columns, a line has 100 characters.

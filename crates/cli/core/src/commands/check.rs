@@ -10,12 +10,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{RoundedNanos, parse_bytes, parse_duration, plural};
+use crate::flag_value_parsers::{parse_bytes, parse_duration};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
 use clap::Args;
-use quorate_history::Error;
+use quorate_base::Error;
+use quorate_base::counts::plural;
+use quorate_base::units::RoundedNanos;
 use quorate_history::{FileFormat, Value};
 use quorate_judge::input::name_of;
 use quorate_judge::{Consistency, Judge, Judgement, Verdict};

@@ -6,10 +6,10 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use crate::exit_codes::Exit;
-use crate::flag_value_parsers::plural;
 use crate::output::Output;
 use clap::Args;
-use quorate_history::Error;
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_history::{History, WorkloadKind};
 use quorate_judge::input;
 

@@ -8,12 +8,13 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{parse_count, parse_number, parse_ppm, parse_seed, plural};
+use crate::flag_value_parsers::{parse_count, parse_number, parse_ppm, parse_seed};
 use crate::output::Output;
 use clap::{Args, ValueEnum};
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_checker::{Generated, TransactionKind, Workload};
 use quorate_engine::Seed;
-use quorate_history::Error;
 use quorate_history::{Consistency, Header, Model, write_event, write_header};
 
 /// The size of a write to standard output.

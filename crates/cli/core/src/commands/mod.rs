@@ -12,7 +12,7 @@ mod verify_certificate;
 mod view;
 
 use clap::Subcommand;
-use quorate_history::Error;
+use quorate_base::Error;
 
 use self::check::CheckArgs;
 use self::convert_history::ConvertArgs;

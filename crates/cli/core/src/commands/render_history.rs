@@ -7,11 +7,10 @@ use std::path::Path;
 
 use crate::output::Output;
 use clap::ValueEnum;
+use quorate_base::{Error, files};
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::repro::Head;
 use quorate_engine::campaign::{Failure, FailureKind};
-use quorate_engine::files;
-use quorate_history::Error;
 use quorate_history::History;
 use quorate_judge::input::{name_of, read};
 use quorate_judge::{Judge, Judgement};
@@ -92,7 +91,7 @@ pub(crate) fn draw_as(
 }
 
 pub(crate) fn write(file: &Path, out: &Path, content: &[u8], output: &Output) -> Result<(), Error> {
-    fs::write(out, quorate_history::secrets::known().mask_bytes(content))
+    fs::write(out, quorate_base::secrets::known().mask_bytes(content))
         .map_err(|error| Error::unwritable(out, &error))?;
     if output.is_json() {
         output.json(&json!({ "file": name_of(file), "page": out.display().to_string() }));

@@ -5,18 +5,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::counts::plural;
+use quorate_base::program_name::quorate;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::shell_path;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Schedule, Subject};
 use quorate_engine::campaign::{self, Expected, Failure, Outcome, RunName, RunOptions, repro};
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::build_info;
 use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{RoundedNanos, parse_seed, plural};
+use crate::flag_value_parsers::parse_seed;
 use crate::output::{Output, Paint};
 
 #[derive(Debug, Args)]

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::stopwatch::Stopwatch;
 use quorate_engine::campaign::subject::Schedule;
 use quorate_engine::campaign::{Expected, Found, Investigation, ShrinkLimits, investigate_failure};
-use quorate_engine::stopwatch::Stopwatch;
-use quorate_history::Error;
 use serde_json::Value;
 
 use super::replay::{cannot_write, run_schedule};

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::exit_codes::Exit;
 use crate::output::Output;
 use clap::Args;
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_judge::{Consistency, Proof, Verification};
 use serde::Serialize;
 

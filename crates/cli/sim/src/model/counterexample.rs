@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use quorate_base::{Error, files};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_engine::document;
-use quorate_engine::files;
-use quorate_history::Error;
 use quorate_models::{
     Outcome, Parameter, Report, RunOptions, Sizes, Trail, Verdict, frames, replay,
 };

@@ -18,18 +18,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::counts::{count, plural};
+use quorate_base::program_name::quorate;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::shell_path;
+use quorate_base::wrapping::wrapped;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{
-    RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
-    plural,
+    parse_address, parse_count, parse_duration, parse_number, parse_seed,
 };
 use quorate_cli_core::interrupt::Interrupt;
-use quorate_cli_core::output::{Output, Paint, wrapped};
+use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
 use quorate_engine::Seed;
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
 use quorate_models::{
     Bounds, Checks, DefaultSearch, Expectation, Extent, ModelInfo, Outcome, Parameter,
     PropertyReport, Report, RunOptions, Sizes, Verdict, explore, registry, run_each,

@@ -1,6 +1,7 @@
 //! The last lines of `quorate model`: the verdict, and the bounds within which it holds.
 
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_base::counts::{count, plural};
+use quorate_base::units::RoundedNanos;
 use quorate_cli_core::output::Paint;
 use quorate_models::{Outcome, Parameter, Report, Sizes};
 

@@ -1,7 +1,7 @@
 //! The values of `quorate prove --mistake`.
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use quorate_history::program_name::quorate;
+use quorate_base::program_name::quorate;
 use quorate_models::{Checks, registry};
 use quorate_proof::Mistake;
 

@@ -19,11 +19,12 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{parse_count, parse_duration, plural};
+use quorate_cli_core::flag_value_parsers::{parse_count, parse_duration};
 use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
-use quorate_history::Error;
 use quorate_proof::{Mistake, Obligation, Proof};
 
 use self::report::Report;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use quorate_base::Error;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_page::picture::Caption;
 use quorate_proof::{Counterexample, Mistake, Obligation};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_base::units::RoundedNanos;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::RoundedNanos;
 use quorate_cli_core::output::Paint;
 use quorate_proof::{Mistake, Obligation, Proof};
 use serde::Serialize;

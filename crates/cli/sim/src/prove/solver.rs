@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_proof::{Counterexample, Obligation};
 
 /// How long a solver may outlast its own limit. z3 4.8 can deadlock in its timer, and then never ends.

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_cli_core::flag_value_parsers::plural;
+use quorate_base::counts::plural;
 use quorate_engine::WorldTime;
 use quorate_page::trace::{Kind, TraceEvent};
 use quorate_sim::cluster::rewind_steered;

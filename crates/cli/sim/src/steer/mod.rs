@@ -13,15 +13,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::commands::replay::repro_file;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_seed;
 use quorate_cli_core::output::Output;
 use quorate_engine::Seed;
 use quorate_engine::campaign::repro;
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
 use quorate_sim::repro::load_steered;
 use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::{Schedule, Steered};

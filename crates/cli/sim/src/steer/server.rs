@@ -3,9 +3,9 @@
 use std::io::Read as _;
 use std::net::{IpAddr, SocketAddr};
 
+use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_page::picture;
 use serde_json::json;
 use tiny_http::{Header, Method, Request, Response, Server};

@@ -4,11 +4,11 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use quorate_base::{Error, program_name};
 use quorate_cli_core::build_info;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::subject::{Describe as _, RunFor, Schedule as _, Store as _};
 use quorate_engine::campaign::{self, Outcome};
-use quorate_history::{Error, program_name};
 use quorate_page::TracedRun;
 use quorate_page::picture::{Caption, Picture};
 use quorate_sim::schedule::{Intervention, Steered};

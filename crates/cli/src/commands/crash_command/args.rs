@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValue, TypedValueParser};
+use quorate_base::Error;
+use quorate_base::user_text::{shell_path, shell_word};
 use quorate_cli_core::campaign::CampaignArgs;
 use quorate_cli_core::flag_value_parsers::{one_of, parse_count, parse_duration};
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
-use quorate_history::Error;
-use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run_crash::{FileSystem, PointFault, RESULTS_SUBFOLDER, Settings, Sweep, Today};
 
 use super::output_folder;

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_base::advice::Setting;
+use quorate_base::files;
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::commands::page_of_text;
 use quorate_cli_core::commands::shrink::Description;
 use quorate_engine::campaign::{Failure, Finding, Investigation, Outcome};
-use quorate_engine::files;
-use quorate_history::user_text::shell_path;
 use quorate_run_core::Plan;
 use quorate_run_crash::{FailureReport, REPORT_FILE};
 

@@ -9,16 +9,15 @@ mod reporter;
 use std::cell::Cell;
 use std::path::Path;
 
+use quorate_base::counts::plural;
+use quorate_base::{Error, files};
 use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, Extras, junit};
 use quorate_cli_core::commands::sweep_page;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
-use quorate_engine::files;
-use quorate_history::Error;
 use quorate_run_crash::{Settings, Sweep};
 
 pub(crate) use self::args::CrashArgs;

@@ -3,9 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_base::Error;
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::campaign::CampaignArgs;
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 use quorate_run_crash::{RESULTS_SUBFOLDER, is_result};
 
 /// The folder for the results. Many projects have an `out` of their own, which the command has to see.

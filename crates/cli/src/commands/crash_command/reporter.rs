@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_base::counts::plural;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::{printable, shell_path};
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::grid::{Grid, RunResult};
 use quorate_cli_core::campaign::junit::{self, Element, Problem, Suite};
 use quorate_cli_core::campaign::{
     CampaignFindings, Reporter, assurance_rows, known_failure_lines, mark_warnings, unmet_requests,
 };
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{Finding, Investigation, Report};
-use quorate_history::user_text::{printable, shell_path};
 use quorate_run_core::{Cluster, Plan};
 use quorate_run_crash::{PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};

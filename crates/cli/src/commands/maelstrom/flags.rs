@@ -3,10 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
-use quorate_engine::files;
+use quorate_base::user_text::{shell_path, shell_word};
+use quorate_base::{Error, files};
 use quorate_history::Consistency;
-use quorate_history::Error;
-use quorate_history::user_text::{shell_path, shell_word};
 use toml::{Table, Value};
 
 const WORKLOADS: [&str; 10] = [

@@ -7,12 +7,11 @@ use std::cell::RefCell;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
+use quorate_base::{Error, files};
 use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::{Record, Report};
-use quorate_engine::files;
-use quorate_history::Error;
 use quorate_run_core::{Cluster, ClusterFindings, assurance_of};
 
 use self::flags::Flags;

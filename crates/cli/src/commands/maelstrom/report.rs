@@ -5,14 +5,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::{shell_path, shell_word};
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_engine::campaign::{Ended, Report};
 use quorate_engine::trace::{Kind, TraceEvent};
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run_core::{Cluster, RunFigures};
 use serde_json::json;
 

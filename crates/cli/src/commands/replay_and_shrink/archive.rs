@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
+use quorate_base::Error;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_run_core::archive::{Unpacked, is_archive, unpack};
 use quorate_run_core::host_check::require_executable_folder;
 use tempfile::TempDir;

@@ -10,15 +10,17 @@
 use std::time::Duration;
 
 use clap::Args;
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, parse_duration, plural};
+use quorate_base::Cancellation;
+use quorate_base::counts::{count, plural};
+use quorate_base::stopwatch::Stopwatch;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::{printable, shell_word};
+use quorate_cli_core::flag_value_parsers::parse_duration;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
-use quorate_engine::Cancellation;
 use quorate_engine::campaign::subject::Store as _;
 use quorate_engine::campaign::{Expected, Failure, Outcome, RunName};
-use quorate_engine::stopwatch::Stopwatch;
-use quorate_history::user_text::{printable, shell_word};
 use quorate_run_core::{Change, Nearby, Plan, Recording, search_variants};
 use quorate_run_crash::is_crash;
 use serde_json::{Value, json};

@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 use quorate_run_core::Plan;
 
 use crate::commands::cluster_args::ImageArgs;

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::user_text::shell_word;
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
-use quorate_history::user_text::shell_word;
 use quorate_run_core::Cluster;
 
 use crate::commands::cluster_args::{ClusterArgs, ImageArgs, cluster_names};

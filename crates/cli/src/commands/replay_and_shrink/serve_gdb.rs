@@ -5,12 +5,12 @@ use std::io::{self, ErrorKind};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::Duration;
 
+use quorate_base::Error;
+use quorate_base::user_text::{printable, shell_word};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::Outcome;
-use quorate_history::Error;
-use quorate_history::user_text::{printable, shell_word};
 use quorate_run_core::Plan;
 use quorate_run_crash::struck_program;
 use serde_json::json;

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_base::Error;
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::build_info;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::{self as engine};
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 use quorate_run_core::Plan;
 use serde_json::json;
 

@@ -12,10 +12,10 @@
 
 use std::ops::ControlFlow;
 
+use quorate_base::Error;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Outcome;
-use quorate_history::Error;
 use quorate_run_core::{Plan, StraceLine, StraceOptions};
 
 /// Returns the run's outcome, unless `--until`, ^C or a closed pipe has stopped it.

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use quorate_base::counts::plural;
 use quorate_cli_core::commands::replay::Heading;
 use quorate_cli_core::commands::shrink::{Describe, Description, USUAL_ACTIVITY};
-use quorate_cli_core::flag_value_parsers::plural;
 use quorate_engine::campaign::Failure;
 use quorate_run_core::Plan;
 use quorate_run_crash::is_crash;

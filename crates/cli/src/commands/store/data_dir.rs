@@ -6,10 +6,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_cli_core::flag_value_parsers::plural;
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_cli_core::output::Output;
 use quorate_disk::{OpenError, Overlay, ReadOnlyDisk};
-use quorate_history::Error;
 use quorate_member::RecoveryPreview;
 use quorate_member::layout::{Layout, MEMBER_DIR, SNAPSHOT_DIR, STORE_DIR, WAL_DIR};
 use quorate_vfs::{Disk, DiskPath};

@@ -2,10 +2,10 @@
 //! chooses the snapshot and the remedy; the crate `mvcc` reads the files.
 
 use clap::{Args, Subcommand};
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_member::layout::Layout;
 use quorate_member::{RecoveryError, RecoveryPreview};
 use quorate_mvcc::inspect::{self, Survey};

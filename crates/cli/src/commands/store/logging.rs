@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use std::panic::{self, Location};
 
 use clap::ValueEnum;
-use quorate_history::user_text::printable;
+use quorate_base::user_text::printable;
 use serde_json::{Value, json};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};

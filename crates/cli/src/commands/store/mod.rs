@@ -17,11 +17,11 @@ use std::env;
 use std::ffi::OsString;
 
 use clap::{Subcommand, ValueEnum as _};
+use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Log, Output};
 use quorate_cli_sim::SimulatorCommand;
 pub(crate) use quorate_cli_sim::{MistakeArg, replay, shrink, step_through};
-use quorate_history::Error;
 
 use self::etcd_flags::ServeCommand;
 pub(crate) use self::etcd_flags::version as etcd_version;

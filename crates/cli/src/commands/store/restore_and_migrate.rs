@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_backup::{Backup, BackupError};
+use quorate_base::Error;
+use quorate_base::counts::{count, plural};
+use quorate_base::user_text::shell_path;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{count, parse_number, plural};
+use quorate_cli_core::flag_value_parsers::parse_number;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
-use quorate_history::user_text::shell_path;
 use quorate_member::{RecoveryPreview, StartFrom};
 use quorate_server::{OfflineError, RestoreError, Restored};
 use quorate_wal::{OpenPreview, doubtful_entries};

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::Resettable;
+use quorate_base::Error;
+use quorate_base::user_text::shell_word;
 use quorate_cli_core::campaign::CampaignArgs;
 use quorate_cli_core::flag_value_parsers::parse_duration;
 use quorate_engine::Nanos;
-use quorate_history::Error;
-use quorate_history::user_text::shell_word;
 use quorate_run_core::Choice;
 use quorate_run_test::Settings;
 

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_base::Cancellation;
+use quorate_base::stopwatch::Stopwatch;
+use quorate_base::user_text::printable;
+use quorate_engine::Nanos;
 use quorate_engine::campaign::Investigation;
-use quorate_engine::stopwatch::Stopwatch;
-use quorate_engine::{Cancellation, Nanos};
-use quorate_history::user_text::printable;
 use quorate_run_core::Plan;
 use quorate_run_test::{Cause, Explanation, explain_failure};
 

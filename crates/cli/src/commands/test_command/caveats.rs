@@ -1,6 +1,6 @@
 //! The assurance of a pass that follows from what the runs have seen, in a campaign and in `--verify`.
 
-use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
+use quorate_base::counts::{count, first_of, plural};
 use quorate_engine::campaign::{Assurance, Condition, Standing};
 use quorate_run_test::{Sighting, TestFindings};
 

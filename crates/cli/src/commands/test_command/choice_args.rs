@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use clap::builder::{PossibleValue, TypedValueParser};
+use quorate_base::Error;
 use quorate_cli_core::campaign::CampaignArgs;
 use quorate_cli_core::flag_value_parsers::one_of;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_run_core::Choice;
 use quorate_run_test::Today;
 

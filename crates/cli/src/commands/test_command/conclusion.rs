@@ -8,13 +8,15 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::counts::{count, first_of, plural};
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::printable;
+use quorate_base::wrapping::wrapped;
 use quorate_cli_core::campaign::junit::{Element, Problem};
 use quorate_cli_core::campaign::{CampaignFindings, assurance_rows, qualified_pass};
 use quorate_cli_core::exit_codes::{Exit, shortcomings};
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, first_of, plural};
-use quorate_cli_core::output::{Paint, wrapped};
+use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{Assurance, Condition, Ended, MarkKind, Report, Standing};
-use quorate_history::user_text::printable;
 use quorate_run_core::Choice;
 use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFindings, Today};
 use serde_json::{Value, json};

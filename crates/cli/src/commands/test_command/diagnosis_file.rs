@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::shell_path;
+use quorate_base::{Error, files};
 use quorate_engine::campaign::{Case, Failure, Investigation, Signature, Source, from_saved_json};
-use quorate_engine::files;
-use quorate_history::Error;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
 use quorate_run_core::{Plan, SourceLine};
 use quorate_run_test::{Aim, Assertion, Cause, DIAGNOSIS_FILE, Explanation};
 use serde::{Deserialize, Serialize};

@@ -3,12 +3,13 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_base::counts::{count, plural};
+use quorate_base::files;
+use quorate_base::program_name::quorate;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::{printable, shell_path};
 use quorate_engine::campaign::{Failure, Investigation, MAX_REPORT_LINES};
-use quorate_engine::files;
 use quorate_engine::trace::excerpt;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::{printable, shell_path};
 use quorate_run_core::{Access, CLOCK_READING, Plan, SourceLine, WAKE_UP};
 use quorate_run_test::{Explanation, Rate, Switch, SwitchSide, Switches, Verdict};
 

@@ -19,14 +19,14 @@ use std::cell::Cell;
 use std::num::NonZeroUsize;
 use std::path::Path;
 
+use quorate_base::Error;
+use quorate_base::counts::plural;
 use quorate_cli_core::campaign::{self, CampaignArgs, Extras, junit};
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
-use quorate_history::Error;
 use quorate_run_core::Cluster;
 use quorate_run_test::{
     CampaignSettings, NativeRun, Request, Target, Today, cluster_of, findings_of_profile,

@@ -4,17 +4,19 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_base::counts::{count, plural};
+use quorate_base::program_name::quorate;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::{printable, shell_path, shell_word};
+use quorate_base::wrapping::wrapped;
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
 use quorate_cli_core::campaign::{CampaignArgs, CampaignFindings, Reporter, unmet_requests};
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
-use quorate_cli_core::output::{Paint, wrapped};
+use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::subject::Schedule as _;
 use quorate_engine::campaign::{
     Finding, Investigation, MarkKind, NO_CHECK, Report, ScenarioReport, Tally,
 };
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::{printable, shell_path, shell_word};
 use quorate_run_core::{Cluster, Plan};
 use quorate_run_test::{
     Assertion, Explanation, Rate, Switch, SwitchSide, TestFindings, Verdict, junit_name,

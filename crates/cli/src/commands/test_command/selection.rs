@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::counts::{count, first_of, plural};
+use quorate_base::user_text::{printable, shell_path, shell_word};
 use quorate_cli_core::campaign::{CampaignArgs, junit};
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Assurance, Condition, Standing};
-use quorate_history::Error;
-use quorate_history::user_text::{printable, shell_path, shell_word};
 use quorate_run_core::Cluster;
 use quorate_run_test::{Request, Selection};
 use serde_json::json;

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
-use quorate_engine::files;
+use quorate_base::files;
+use quorate_base::user_text::printable;
 use quorate_engine::trace::excerpt;
-use quorate_history::user_text::printable;
 
 pub(super) const MAX_SOURCE_CHARACTERS: usize = 100;
 /// Java's classes know their files only from one of these folders on.

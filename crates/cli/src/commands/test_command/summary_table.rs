@@ -1,10 +1,10 @@
 //! The table of flaky tests at the end of a campaign.
 
-use quorate_cli_core::flag_value_parsers::count;
+use quorate_base::counts::count;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::{aligned, printable, shell_path};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::Finding;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::{aligned, printable, shell_path};
 use quorate_run_test::{Assertion, Cause, Rate};
 
 const HEADINGS: [&str; 4] = ["flaky test", "cause", "rate", "replay"];

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Instant;
 
-use quorate_history::user_text::shell_path;
+use quorate_base::user_text::shell_path;
 use quorate_testing::need_programs;
 
 use super::excerpt;

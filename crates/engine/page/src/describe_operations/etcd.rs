@@ -1,6 +1,6 @@
 //! Describes etcd's requests, with all their options, and its responses.
 
-use quorate_history::counts::first_of;
+use quorate_base::counts::first_of;
 use quorate_history::{
     AuthChange, Compare, CompareTarget, Data, EtcdOp, EtcdResponse, EtcdResult, KeyValue, Range,
     Relation, Txn, WatchEventKind, WatchResponse,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_history::units::TimeUnit;
+use quorate_base::units::TimeUnit;
 
 use super::causal_links::CausalLinks;
 use crate::trace::{Answer, Exchange, excerpt};

@@ -34,8 +34,8 @@ pub(crate) mod tokens;
 use std::collections::BTreeSet;
 use std::fmt;
 
+use quorate_base::units::TimeUnit;
 use quorate_history::History;
-use quorate_history::units::TimeUnit;
 
 use self::causal_links::CausalLinks;
 use self::describe_event::Sentence;

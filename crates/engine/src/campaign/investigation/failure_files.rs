@@ -4,7 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 
-use quorate_history::user_text::shell_path;
+use quorate_base::user_text::shell_path;
+use quorate_base::{Cancellation, files};
 use quorate_history::{History, Model, Recorder};
 use quorate_judge::text::Paint;
 use quorate_judge::{Judge, Judgement, Verdict};
@@ -21,7 +22,7 @@ use crate::campaign::{
     Expected, Failure, FailureKind, Found, Happening, Investigation, Outcome, Program,
     ShrinkLimits, Shrunk, shrink_schedule,
 };
-use crate::{Cancellation, TraceHash, WorldTime, files, trace};
+use crate::{TraceHash, WorldTime, trace};
 
 /// The files of a failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +60,7 @@ impl Artifacts {
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written, and the reason why a schedule cannot
-/// be run. That one holds an [`Error`](quorate_history::Error), which [`io::Error::downcast`] returns.
+/// be run. That one holds an [`Error`](quorate_base::Error), which [`io::Error::downcast`] returns.
 pub fn investigate_failure<S: Schedule>(
     found: &Found<S>,
     out: &Path,

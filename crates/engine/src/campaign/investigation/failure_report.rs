@@ -4,17 +4,17 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_history::program_name;
-use quorate_history::units::TimeUnit;
-use quorate_history::user_text::shell_path;
-use quorate_judge::text::{count, plural};
+use quorate_base::counts::{count, plural};
+use quorate_base::units::TimeUnit;
+use quorate_base::user_text::shell_path;
+use quorate_base::{files, program_name};
 use quorate_page::list;
 use serde_json::{Value, json};
 
 use super::twin;
+use crate::WorldTime;
 use crate::campaign::subject::Schedule;
 use crate::campaign::{Artifacts, Failure, Program};
-use crate::{WorldTime, files};
 
 /// A report should fit on one screen, with so many lines.
 #[doc(hidden)]

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::stopwatch::Stopwatch;
 use serde_json::{Value, json};
 
 use crate::WorldTime;
 use crate::campaign::outcome::failure::NONDETERMINISM;
 use crate::campaign::subject::{RunFor, Schedule};
 use crate::campaign::{Failure, FailureKind, Outcome};
-use crate::stopwatch::Stopwatch;
 use crate::trace::TraceEvent;
 
 /// The search for two traces that differ ends after this many runs, or this much real time.

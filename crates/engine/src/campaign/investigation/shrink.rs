@@ -7,13 +7,13 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use quorate_history::Error;
+use quorate_base::stopwatch::Stopwatch;
+use quorate_base::{Cancellation, Error};
 
 use super::{nondeterminism, twin};
 use crate::campaign::subject::{RunFor, Schedule};
 use crate::campaign::{Failure, Outcome};
-use crate::stopwatch::Stopwatch;
-use crate::{Cancellation, Fault, Nanos, ScheduledFault, TraceHash, minimize};
+use crate::{Fault, Nanos, ScheduledFault, TraceHash, minimize};
 
 /// After a cancellation, the traced run of the best schedule may still take this long.
 const TRACE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -6,13 +6,13 @@
 use std::io;
 use std::path::Path;
 
+use quorate_base::files;
 use serde_json::Value;
 
 use super::twin;
 use crate::campaign::repro::Head;
 use crate::campaign::subject::Store;
 use crate::campaign::{Artifacts, Failure};
-use crate::files;
 
 /// Prepares a folder for a run that has this failure, or none.
 pub(super) fn remove<S: Store>(folder: &Path, failure: Option<&Failure>) -> io::Result<()> {

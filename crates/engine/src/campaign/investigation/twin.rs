@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use crate::Cancellation;
+use quorate_base::Cancellation;
+
 use crate::campaign::Outcome;
 use crate::campaign::subject::{RunFor, Schedule};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 use crate::campaign::subject::{RunFor, Schedule};
 use crate::campaign::{CutShort, FailureKind, Mark, MarkKind, NO_CHECK, Outcome};

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_history::Error;
+use quorate_base::Error;
+use quorate_base::stopwatch::CpuStopwatch;
 
 use super::task::{Counted, RunRequest, Runner, schedule_of};
 use crate::campaign::report::run_tally;
@@ -10,7 +11,6 @@ use crate::campaign::search::corpus::Lineage;
 use crate::campaign::seeds::seed_queue::Task;
 use crate::campaign::subject::{Schedule as _, Subject};
 use crate::campaign::{Counter, Searches};
-use crate::stopwatch::CpuStopwatch;
 
 /// It has to stay on one thread, since checkpoints belong to their thread.
 pub(super) struct Job<S: Subject> {

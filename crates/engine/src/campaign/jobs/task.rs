@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_history::Error;
+use quorate_base::Error;
+use quorate_base::stopwatch::CpuStopwatch;
 use serde::{Deserialize, Serialize};
 
 use super::abridged::run_abridged_first;
@@ -14,7 +15,6 @@ use crate::campaign::search::Observed;
 use crate::campaign::search::corpus::Lineage;
 use crate::campaign::subject::{RunFor, Schedule, Subject};
 use crate::campaign::{BranchPoint, CHECKPOINT_DIFFERED, Case, Counter, Failure, Tally};
-use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
 
 /// One repetition of a pass in this many begins at the very start, and so checks the checkpoints.

@@ -14,16 +14,15 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-use quorate_history::Error;
+use quorate_base::stopwatch::Stopwatch;
+use quorate_base::{Cancellation, Error};
 
 use super::job::Job;
 use super::task::Counted;
 use super::task_source::TaskSource;
-use crate::Cancellation;
 use crate::campaign::seeds::seed_queue::{Queue, Task};
 use crate::campaign::subject::Subject;
 use crate::campaign::{Failure, Searches, Tally};
-use crate::stopwatch::Stopwatch;
 
 /// The number of runs that may wait to be counted while the campaign looks into a failure. Each
 /// takes a few kilobytes.

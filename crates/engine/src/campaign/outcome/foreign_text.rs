@@ -30,7 +30,7 @@ pub enum Source {
 /// a message of quorate's own.
 pub(crate) fn normalise(text: &str, source: Source) -> String {
     // What remains of a secret without its digits and signs could not be found later.
-    let text = &*quorate_history::secrets::known().hide(text, "***");
+    let text = &*quorate_base::secrets::known().hide(text, "***");
     let without_data = |text: &str| without_values(&without_enclosed(text, ['[', ']']));
     match source {
         Source::UnnamedInvariant => without_numbers(text),

@@ -10,7 +10,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_judge::text::{count, plural};
+use quorate_base::counts::{count, plural};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -291,7 +291,7 @@ impl Report {
     ) -> Option<usize> {
         let scenario = &self.scenarios[task.batch];
         // A record may have been read before the files that have its secrets.
-        let is_same = |it: &Finding| quorate_history::secrets::reveal(&it.signature) == signature;
+        let is_same = |it: &Finding| quorate_base::secrets::reveal(&it.signature) == signature;
         let known = self.failures.iter().position(is_same);
         if let Some(position) = known {
             self.failures[position].others.push((scenario.name.clone(), task.seed));

@@ -8,14 +8,13 @@ use std::io;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
-use quorate_history::secrets;
+use quorate_base::{files, secrets};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::campaign::repro::{default_subject, is_default_subject};
 use crate::campaign::{Assurance, Program, Report, Search};
-use crate::files;
 
 /// The value of the field `format`.
 const FORMAT: &str = "quorate-campaign";
@@ -109,7 +108,7 @@ pub enum RecordError {
 }
 
 impl RecordError {
-    fn to_user_error(&self) -> quorate_history::Error {
+    fn to_user_error(&self) -> quorate_base::Error {
         let (what, remedy) = match self {
             RecordError::Unreadable { file, source } => (
                 format!("{file}: the campaign cannot be read: {source}"),
@@ -134,7 +133,7 @@ impl RecordError {
                 "start a new campaign",
             ),
         };
-        quorate_history::Error::with_remedy(what, remedy)
+        quorate_base::Error::with_remedy(what, remedy)
     }
 }
 
@@ -316,7 +315,7 @@ fn newest(directory: &Path) -> io::Result<u64> {
     Ok(files::names(directory)?.iter().filter_map(number).max().unwrap_or(0))
 }
 
-impl From<RecordError> for quorate_history::Error {
+impl From<RecordError> for quorate_base::Error {
     fn from(error: RecordError) -> Self {
         match error {
             RecordError::Missing { directory } => Self::with_remedy(

@@ -8,8 +8,8 @@ use std::borrow::Cow;
 use std::path::Path;
 use std::{fmt, io};
 
-use quorate_history::secrets;
-use quorate_history::user_text::printable;
+use quorate_base::user_text::printable;
+use quorate_base::{files, secrets};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -18,7 +18,7 @@ use self::references::SecretSources;
 use super::subject::Store;
 use super::{Failure, RunName};
 use crate::document::{self, DocumentError};
-use crate::{Seed, TraceHash, files};
+use crate::{Seed, TraceHash};
 
 /// The version of the repro format. A change of meaning raises it.
 pub const FORMAT: u32 = 1;
@@ -153,9 +153,9 @@ pub enum ReproError {
 }
 
 impl ReproError {
-    fn to_user_error(&self) -> quorate_history::Error {
+    fn to_user_error(&self) -> quorate_base::Error {
         match self {
-            ReproError::Unreadable { file, source } => quorate_history::Error::with_remedy(
+            ReproError::Unreadable { file, source } => quorate_base::Error::with_remedy(
                 format!("{file}: the repro file cannot be read: {source}"),
                 "check the path and its permissions",
             ),
@@ -296,7 +296,7 @@ pub(super) fn is_default_subject(subject: &str) -> bool {
     subject == DEFAULT_SUBJECT
 }
 
-impl From<ReproError> for quorate_history::Error {
+impl From<ReproError> for quorate_base::Error {
     fn from(error: ReproError) -> Self {
         match error {
             ReproError::Unreadable { file, source }

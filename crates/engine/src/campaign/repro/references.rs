@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_history::secrets::{self, labels_in, variable_of};
+use quorate_base::secrets::{self, labels_in, variable_of};
 use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, DeValue};
 

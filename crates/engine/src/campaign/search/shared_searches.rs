@@ -7,12 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use quorate_base::Cancellation;
+
 use super::corpus::Lineage;
 use super::{Observed, Search};
+use crate::Seed;
 use crate::campaign::seeds::seed_queue::Task;
 use crate::campaign::subject::{Store as _, Subject};
 use crate::campaign::{Failure, Found, RunName, Shard};
-use crate::{Cancellation, Seed};
 
 /// A waiting worker looks this often whether it has been cancelled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 use super::{Describe, Shrink, Store};
 use crate::Seed;
@@ -15,7 +15,7 @@ pub trait Schedule: Store + Shrink + Describe + Send + Sync {
     ///
     /// # Errors
     /// Why the schedule cannot be run. An error ends the campaign. A slow run also ends with an
-    /// error once its [`Cancellation`](crate::Cancellation) is due.
+    /// error once its [`Cancellation`](quorate_base::Cancellation) is due.
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error>;
 
     /// A key of the schedule's own for the failures of one bug. A campaign investigates only the

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use quorate_history::user_text::shell_path;
+use quorate_base::user_text::shell_path;
 
 use crate::Seed;
 use crate::campaign::{Expected, RunName};

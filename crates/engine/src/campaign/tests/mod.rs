@@ -9,13 +9,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use std::{process, thread};
 
-use quorate_history::Error;
+use quorate_base::{Cancellation, Error, files};
 use serde::{Deserialize, Serialize};
 
 use super::subject::{Describe, Guide, RunFor, Schedule, Shrink, Store, Subject};
 use super::*;
 use crate::trace::{Kind, TraceEvent};
-use crate::{Cancellation, Fault, Nanos, NodeId, ScheduledFault, Seed, WorldTime, files};
+use crate::{Fault, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 
 static IS_IN_SLOW_RUN: AtomicBool = AtomicBool::new(false);
 

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use quorate_history::user_text::shell_word;
+use quorate_base::user_text::shell_word;
 use quorate_linux::fault_points::PointFault;
 
 use super::finding::Ending;

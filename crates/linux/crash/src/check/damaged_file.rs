@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use quorate_history::user_text::shell_word;
+use quorate_base::user_text::shell_word;
 use quorate_linux::changed_files::FileKind;
 
 use super::backups::has_backup;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use quorate_base::user_text::shell_word;
 use quorate_engine::Nanos;
-use quorate_history::user_text::shell_word;
 use quorate_linux::SHELL;
 use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::fault_points::FileOperation;

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_base::user_text::shell_word;
 use quorate_engine::Nanos;
-use quorate_history::user_text::shell_word;
 
 use super::comparison::Comparison;
 use super::conventions::is_named_like_lock;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_history::user_text::shell_word;
+use quorate_base::user_text::shell_word;
 use quorate_linux::SHELL;
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::kernel::ExitStatus;

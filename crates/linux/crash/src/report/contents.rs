@@ -3,8 +3,8 @@
 use std::fmt;
 use std::ops::Range;
 
-use quorate_engine::judge::text::plural;
-use quorate_history::secrets::{self, assignments};
+use quorate_base::counts::plural;
+use quorate_base::secrets::{self, assignments};
 use serde::{Deserialize, Serialize};
 
 /// With its label and its length, such an excerpt fits 100 columns.

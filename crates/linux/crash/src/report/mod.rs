@@ -14,8 +14,9 @@ mod text;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_base::files;
+use quorate_engine::WorldTime;
 use quorate_engine::campaign::Outcome;
-use quorate_engine::{WorldTime, files};
 use quorate_linux::places::SourceLine;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::result_files::REPORT_FILE;

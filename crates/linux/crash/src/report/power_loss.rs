@@ -1,6 +1,6 @@
 //! What a power loss has left on the disk, and which file systems allow its failure.
 
-use quorate_engine::judge::text::plural;
+use quorate_base::counts::plural;
 use quorate_linux::machine_settings::FileSystem;
 use serde::{Deserialize, Serialize};
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use quorate_engine::judge::text::plural;
-use quorate_history::user_text::{aligned, printable};
+use quorate_base::counts::plural;
+use quorate_base::user_text::{aligned, printable};
 use quorate_linux::fault_points::{OperationKind, PointFault};
 
 use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry};

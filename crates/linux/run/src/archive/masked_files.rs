@@ -13,7 +13,7 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use quorate_history::secrets::Secrets;
+use quorate_base::secrets::Secrets;
 
 use super::audience::{Audience, source_of};
 use super::credentials::{Kind, credentials_in, is_unguessable, values_in};

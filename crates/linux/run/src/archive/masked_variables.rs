@@ -7,9 +7,9 @@
 
 use std::sync::Arc;
 
+use quorate_base::{Error, secrets};
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _};
 use quorate_engine::campaign::{Expected, Program, repro};
-use quorate_history::{Error, secrets};
 use regex_lite::{Captures, Regex};
 
 use super::REPRO;

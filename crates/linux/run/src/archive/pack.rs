@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use quorate_base::Error;
+use quorate_base::secrets::{self, Secrets, variable_of};
+use quorate_base::user_text::shell_path;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Store as _};
 use quorate_engine::campaign::{Expected, Outcome, Program};
-use quorate_history::Error;
-use quorate_history::secrets::{self, Secrets, variable_of};
-use quorate_history::user_text::shell_path;
 use quorate_image::Image;
 use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
 use tempfile::NamedTempFile;

@@ -11,8 +11,8 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use flate2::read::GzDecoder;
+use quorate_base::{Error, secrets};
 use quorate_engine::campaign::{Expected, repro};
-use quorate_history::{Error, secrets};
 use quorate_image::Image;
 use quorate_linux::host_check::require_executable_folder;
 use quorate_linux::host_files::{CopiedHost, HostFiles};

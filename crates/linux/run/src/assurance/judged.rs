@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::counts::{count, plural};
 use quorate_engine::campaign::Standing;
-use quorate_engine::judge::text::{count, plural};
 
 use super::{Statement, listed};
 use crate::findings::{ClusterFindings, ReplyCounts};

@@ -14,12 +14,12 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
+use quorate_base::Error;
 use quorate_base::advice::verbose_has_all;
 use quorate_engine::campaign::{
     Assurance, CampaignOptions, Condition, Ended, Findings as _, Observer, Report, Searches,
     Standing,
 };
-use quorate_history::Error;
 
 use crate::{Cluster, ClusterFindings, Plan};
 

@@ -1,7 +1,7 @@
 //! Whether the workload has reached the system, and the faults have struck it.
 
+use quorate_base::counts::{count, plural};
 use quorate_engine::campaign::{ANSWERED, Standing, Tally};
-use quorate_engine::judge::text::{count, plural};
 
 use super::Statement;
 use crate::findings::{ClusterFindings, ComparedWrites, WorkloadCalls};

@@ -34,8 +34,8 @@ mod warnings;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::document::DocumentError;
-use quorate_history::Error;
 
 pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
 pub use self::description::{ControlSetting, Description, MachinesSpec};

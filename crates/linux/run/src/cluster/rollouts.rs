@@ -5,11 +5,11 @@
 //! the fault points of the migration and of the new version. A fork keeps what has begun before its
 //! branch point, and draws the rest anew.
 
+use quorate_base::Error;
 use quorate_engine::campaign::{FeatureKind, Fork};
 use quorate_engine::{
     DiskConfig, Nanos, NetworkConfig, NodeId, NoiseSeed, Seed, Stream, WorldTime,
 };
-use quorate_history::Error;
 use quorate_linux::container::VolumeSource;
 
 use super::{Cluster, Group};

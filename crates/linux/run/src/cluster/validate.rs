@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::spelling::closest;
 use quorate_engine::Nanos;
 use quorate_engine::document::{Lookalike, Misfit, misfit};
 use quorate_engine::quantity::{Choices, Within};
-use quorate_history::closest;
 use quorate_linux::fault_points::OperationKind;
 use quorate_linux::machine_settings::Moment;
 use quorate_linux::request_points::RequestFault;

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::spelling::closest;
 use quorate_engine::document::{Misfit, misfit};
-use quorate_history::closest;
 
 use super::description::Description;
 use super::validate::require_known;

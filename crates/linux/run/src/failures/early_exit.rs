@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
+use quorate_base::Error;
 use quorate_engine::NodeId;
 use quorate_engine::campaign::{Case, Failure, FailureKind};
 use quorate_engine::trace::Entity;
-use quorate_history::Error;
 
 use crate::failures::headline;
 pub(crate) use crate::failures::printed_errors::QUOTED_CHARACTERS;

@@ -7,9 +7,9 @@
 use std::sync::LazyLock;
 
 use quorate_base::advice::KnownFailure;
+use quorate_base::user_text::printable;
 use quorate_engine::campaign::{Case, Failure};
 use quorate_engine::trace::Entity;
-use quorate_history::user_text::printable;
 use regex_lite::Regex;
 
 use crate::failures::assertion::Assertion;
@@ -173,7 +173,7 @@ pub(crate) fn pattern_for(line: &str) -> String {
         true => "*".to_owned(),
         false => VALUE.replace_all(word, "#").replace('*', r"\*"),
     };
-    let line = quorate_history::secrets::known().hide(line, "…");
+    let line = quorate_base::secrets::known().hide(line, "…");
     Vec::from_iter(line.split(' ').map(pattern_for_word)).join(" ")
 }
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_history::Error;
-use quorate_history::secrets::{self, labels_in, variable_of};
+use quorate_base::Error;
+use quorate_base::secrets::{self, labels_in, variable_of};
 
 use super::Plan;
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use quorate_history::with_underscores;
+use quorate_base::spelling::with_underscores;
 use quorate_linux::machine_settings::Stall;
 use serde::{Deserialize, Deserializer, Serialize};
 

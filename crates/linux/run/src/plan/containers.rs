@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
+use quorate_base::user_text::shell_word;
 use quorate_engine::Nanos;
-use quorate_history::user_text::shell_word;
 use quorate_linux::container::{Container, Identity, VolumeSource};
 use serde::{Deserialize, Serialize};
 

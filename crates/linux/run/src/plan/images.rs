@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_image::{Finder, Image, LocatedImage, Request};
 use quorate_linux::host_check::require_executable_folder;
 use quorate_linux::host_files::Use;

@@ -27,10 +27,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::campaign::RunName;
 use quorate_engine::nemesis::WorldPlan;
 use quorate_engine::{DiskConfig, Fault, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
-use quorate_history::{Consistency, Error, Model};
+use quorate_history::{Consistency, Model};
 use quorate_image::Image;
 use quorate_linux::conditions::Conditions;
 use quorate_linux::container::PublishedPort;

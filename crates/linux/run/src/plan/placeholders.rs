@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_history::user_text::single_quoted;
+use quorate_base::user_text::single_quoted;
 use quorate_linux::DATA_DIRECTORY;
 
 use super::{Machine, NodePlan};

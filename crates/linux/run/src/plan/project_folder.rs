@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_linux::TEMPORARY_FOLDERS;
 use quorate_linux::host_files::{Caller, HostFiles, HostView, Mount};
 

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use memchr::memmem;
-use quorate_history::user_text::single_quoted;
+use quorate_base::user_text::single_quoted;
 use serde::{Deserialize, Serialize};
 
 const LIBTEST_SEED_VARIABLE: &str = "RUST_TEST_SHUFFLE_SEED";

@@ -1,7 +1,8 @@
 //! Refuses plans that cannot be run.
 
+use quorate_base::Error;
 use quorate_engine::{Fault, Nanos, WorldConfig};
-use quorate_history::{Error, Model};
+use quorate_history::Model;
 
 use super::containers::is_service_name;
 use super::{NodePlan, Plan, Protocol, ScheduledAction};

@@ -174,7 +174,7 @@ impl Recording {
         let is_of_history =
             outcome.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History);
         let signature = outcome.signature().map(|signature| signature.to_string());
-        let recorded = self.signature.as_deref().map(quorate_history::secrets::reveal);
+        let recorded = self.signature.as_deref().map(quorate_base::secrets::reveal);
         is_of_history || recorded.is_none() || recorded.as_deref() == signature.as_deref()
     }
 

@@ -8,10 +8,11 @@
 
 use std::sync::Arc;
 
+use quorate_base::Cancellation;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
 use quorate_engine::campaign::{Failure, Outcome, RunName};
 use quorate_engine::quantity::Within;
-use quorate_engine::{Cancellation, Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
+use quorate_engine::{Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
 use quorate_linux::machine_settings::Preemption;
 
 use crate::Plan;

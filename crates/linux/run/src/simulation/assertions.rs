@@ -9,10 +9,10 @@
 //! The library's functions for coverage and logging do nothing, so Antithesis' instrumentation does
 //! not guide the search, and only makes a program slower.
 
+use quorate_base::user_text::printable;
 use quorate_engine::campaign::{Case, FeatureKind, MarkKind};
 use quorate_engine::trace::{Entity, Kind};
 use quorate_engine::{Nanos, NodeId};
-use quorate_history::user_text::printable;
 use quorate_linux::kernel::features::{magnitude, name_of};
 use serde_json::{Map, Value, json};
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use quorate_base::user_text::shell_word;
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Entity, Kind};
-use quorate_history::user_text::shell_word;
 use quorate_linux::container::{ContainerProcess, ProcessRole};
 use quorate_linux::host_check::{remedy_for_limit, remedy_for_shell};
 use quorate_linux::kernel::{ExitStatus, JobId};

@@ -11,9 +11,9 @@
 //! file's nodes outside `{data}`, and nodes that only generate load. It tries only those commands
 //! of a template that the first seed draws.
 
+use quorate_base::{Cancellation, Error};
+use quorate_engine::Nanos;
 use quorate_engine::campaign::{FailureKind, Mark, MarkKind, Outcome};
-use quorate_engine::{Cancellation, Nanos};
-use quorate_history::Error;
 
 use super::Simulation;
 use super::agenda::Phase;

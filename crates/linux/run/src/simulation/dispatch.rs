@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::WorldTime;
 use quorate_engine::trace::Entity;
-use quorate_history::Error;
 use quorate_linux::kernel::{Execution, ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
 

@@ -4,8 +4,8 @@
 //! [points](super::start_points) among that. A run that is aimed at one has a trigger from its first
 //! instruction on. Up to that trigger all such runs are the same, so they share checkpoints.
 
+use quorate_base::user_text::printable;
 use quorate_engine::NodeId;
-use quorate_history::user_text::printable;
 use quorate_linux::kernel::start_log::{StartLog, StartStep};
 
 use super::context::{Context, Interruption, RunResult};

@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, WorldTime};
-use quorate_history::Error;
 use quorate_linux::debugger::{self, Link};
 use quorate_linux::host_check;
 use quorate_linux::machine_settings::ComputingThreads;

@@ -4,8 +4,8 @@ use std::any::Any;
 use std::ops::ControlFlow;
 
 use dyn_clone::DynClone;
+use quorate_base::Error;
 use quorate_engine::campaign::{Failure, Outcome};
-use quorate_history::Error;
 use quorate_linux::fault_points::FileOperation;
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{ExitStatus, Kernel};

@@ -84,8 +84,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::{EventQueue, NodeConfig, NodeId, NoiseSeed, WorldTime};
-use quorate_history::Error;
 use quorate_linux::kernel::{Config, Kernel, MachineConfig};
 use quorate_linux::processor_features::ProcessorFeatures;
 use quorate_linux::supervisor::Supervisor;

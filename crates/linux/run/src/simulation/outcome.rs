@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_base::Error;
 use quorate_engine::campaign::{CutShort, NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Nanos, WorldTime};
-use quorate_history::Error;
 use quorate_linux::kernel::{Kernel, Notice, OutputStream};
 use quorate_linux::machine_settings::Stall;
 use quorate_linux::observations::Observations;

@@ -3,8 +3,8 @@
 
 use std::any::Any;
 
+use quorate_base::Error;
 use quorate_engine::WorldTime;
-use quorate_history::Error;
 
 use super::context::Context;
 use super::launch::{NEVER, SharedTurns, attempts, begin, cannot_begin};

@@ -4,9 +4,9 @@ use std::ops::ControlFlow;
 use std::panic::resume_unwind;
 use std::sync::mpsc::{self, SyncSender};
 
+use quorate_base::{Cancellation, Error};
 use quorate_engine::campaign::Outcome;
-use quorate_engine::{Cancellation, NodeId, WorldTime};
-use quorate_history::Error;
+use quorate_engine::{NodeId, WorldTime};
 use quorate_linux::strace::Strace;
 use quorate_linux::strace_line::StraceLine;
 

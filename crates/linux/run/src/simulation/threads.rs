@@ -7,9 +7,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc;
 use std::thread::{Builder, JoinHandle};
 
+use quorate_base::Cancellation;
+use quorate_base::stopwatch::{self, CpuStopwatch};
+use quorate_engine::Seed;
 use quorate_engine::campaign::BranchPoint;
-use quorate_engine::stopwatch::{self, CpuStopwatch};
-use quorate_engine::{Cancellation, Seed};
 
 use super::checkpoints::Checkpoints;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_engine::campaign::{
     BranchPoint, Counted, Coverage, LineHits, Outcome, RunRequest, SourceCoverage,
 };
 use quorate_engine::{Nanos, Seed, WorldTime};
-use quorate_history::Error;
 use quorate_linux::host_check::unsupported;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::observations::Observations;

@@ -1,7 +1,7 @@
 //! Which version each node runs, and since when.
 
+use quorate_base::user_text::printable;
 use quorate_engine::{NodeId, WorldTime};
-use quorate_history::user_text::printable;
 
 use crate::plan::{Plan, Version};
 

@@ -3,9 +3,9 @@
 use std::io;
 use std::path::Path;
 
+use quorate_base::spelling::closest;
 use quorate_engine::Stream;
 use quorate_engine::campaign::MarkKind;
-use quorate_history::closest;
 
 /// The prefix of a command's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

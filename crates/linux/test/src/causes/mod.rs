@@ -23,9 +23,10 @@ mod comparison;
 mod seeded;
 mod shrink;
 
+use quorate_base::Cancellation;
 use quorate_engine::campaign::Signature;
 use quorate_engine::campaign::subject::Schedule as _;
-use quorate_engine::{Cancellation, minimize};
+use quorate_engine::minimize;
 use quorate_run_core::plan::{Choice, Plan};
 use serde::{Deserialize, Serialize};
 

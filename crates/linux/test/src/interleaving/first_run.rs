@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use quorate_base::Cancellation;
+use quorate_engine::WorldTime;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _};
-use quorate_engine::{Cancellation, WorldTime};
 use quorate_linux::observations::Observation;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::Run;

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::rc::Rc;
 
-use quorate_history::Error;
-use quorate_history::user_text::shell_word;
+use quorate_base::Error;
+use quorate_base::user_text::shell_word;
 use quorate_run_core::failures::printed_errors::quote;
 use quorate_run_core::front_ends::caller::shell_line;
 use quorate_run_core::plan::project_folder::resolved;

@@ -11,8 +11,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use quorate_history::secrets;
-use quorate_history::user_text::single_quoted;
+use quorate_base::secrets;
+use quorate_base::user_text::single_quoted;
 use quorate_run_core::front_ends::caller::shell_line;
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
 

@@ -1,7 +1,7 @@
 //! `cargo test` and `cargo nextest run`, which start each program through the target's runner.
 //! Cargo starts one for each crate of tests and each example in the docs, and nextest for each test.
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::front_ends::caller::file_name;
 
 use super::build::Build;

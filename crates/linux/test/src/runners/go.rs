@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::front_ends::caller::file_name;
 
 use super::build::Build;

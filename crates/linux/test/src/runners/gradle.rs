@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 use super::build::{Build, no_temporary_files};
 use super::junit::{self, LARGE_STACK, QUICK_START};

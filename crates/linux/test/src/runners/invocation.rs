@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::front_ends::caller::shell_line;
 use quorate_run_core::plan::test_control::Adapter;
 

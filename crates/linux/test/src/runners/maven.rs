@@ -1,7 +1,7 @@
 //! Maven. It runs natively, to compile and to download all that it needs, while an agent records the
 //! JVMs that Surefire starts. Only where those cannot run by themselves is Maven simulated too.
 
-use quorate_history::Error;
+use quorate_base::Error;
 use regex_lite::Regex;
 use tempfile::NamedTempFile;
 

@@ -21,7 +21,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 
 use self::build::Build;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::failures::assertion::Assertion;
 use tempfile::NamedTempFile;
 

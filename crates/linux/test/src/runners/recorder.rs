@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_history::{Error, secrets};
+use quorate_base::{Error, secrets};
 use quorate_linux::host_check::require_executable_folder;
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 use quorate_run_core::plan::inherited_variables::is_set_by_shell;

@@ -7,8 +7,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use quorate_history::Error;
-use quorate_history::user_text::shell_word;
+use quorate_base::Error;
+use quorate_base::user_text::shell_word;
 
 use super::source_lines::Language;
 

@@ -7,7 +7,7 @@ use std::{fs, io};
 use quick_xml::Reader;
 use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
-use quorate_history::Error;
+use quorate_base::Error;
 
 /// All but the first two are the attempts of a test that was retried.
 #[rustfmt::skip]

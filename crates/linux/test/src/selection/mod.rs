@@ -26,7 +26,7 @@ mod touched;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::Cluster;
 
 use self::junit_files::ReportedCase;

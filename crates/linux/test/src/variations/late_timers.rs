@@ -1,6 +1,6 @@
 //! A sleep or a timeout never ends early, but may end late.
 
-use quorate_history::units::RoundedNanos;
+use quorate_base::units::RoundedNanos;
 use quorate_run_core::front_ends::caller::SLACK_OF_LINUX;
 use quorate_run_core::plan::{Choice, Plan};
 

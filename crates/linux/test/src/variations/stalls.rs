@@ -1,7 +1,7 @@
 //! A busy machine can hold any thread back at any place.
 
+use quorate_base::units::RoundedNanos;
 use quorate_engine::{Nanos, minimize};
-use quorate_history::units::RoundedNanos;
 use quorate_run_core::plan::{Choice, Plan};
 
 use super::{Draw, Variation, varied_in};

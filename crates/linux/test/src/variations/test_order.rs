@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::counts::first_of;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Stream, minimize};
-use quorate_history::counts::first_of;
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::quote;
 use quorate_run_core::plan::test_control::TestOrder;

@@ -63,11 +63,11 @@ macro_rules! action_syntax {
 }
 
 /// Implements `Serialize` and `Deserialize` through `Display` and a function that parses a text
-/// with an [`Error`](quorate_history::Error). Without one it uses `FromStr`.
+/// with an [`Error`](quorate_base::Error). Without one it uses `FromStr`.
 macro_rules! serde_as_string {
     ($type:ident) => {
         serde_as_string!($type, |text: &str| {
-            text.parse::<$type>().map_err(|error| quorate_history::Error::new(error.to_string()))
+            text.parse::<$type>().map_err(|error| quorate_base::Error::new(error.to_string()))
         });
     };
     ($type:ident, $parse:expr) => {

@@ -122,9 +122,9 @@ impl FromStr for PlannedWatch {
 }
 
 impl PlannedWatch {
-    fn parse(text: &str) -> Result<PlannedWatch, quorate_history::Error> {
+    fn parse(text: &str) -> Result<PlannedWatch, quorate_base::Error> {
         let wrong = |what: &str| {
-            quorate_history::Error::with_remedy(
+            quorate_base::Error::with_remedy(
                 format!("'{text}' is not a watch: {what}"),
                 "write it like 'k1..k4 back 12 prev_kv no_put', with one key, two of them or 'all', \
                  and 'now', 'back' or 'ahead'",

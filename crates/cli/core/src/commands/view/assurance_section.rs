@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
+use quorate_base::user_text::printable;
 use quorate_engine::campaign::{Assurance, Standing};
-use quorate_history::user_text::printable;
 use quorate_page::escaped;
 
 pub(super) fn write(html: &mut String, assurance: &Assurance) {

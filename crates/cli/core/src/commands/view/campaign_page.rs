@@ -5,10 +5,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use crate::campaign::coverage::Covered;
-use crate::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_base::counts::{count, plural};
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::shell_path;
 use quorate_engine::campaign::{Finding, Record, Tally};
 use quorate_engine::campaign::{Mark, MarkKind, Search};
-use quorate_history::user_text::shell_path;
 use quorate_page::escaped;
 
 use super::html::{beginning, link_to_failure};

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::campaign::coverage::{Covered, Share, unreached_parts};
 use crate::campaign::lcov::local_path;
-use crate::flag_value_parsers::{count, plural};
+use quorate_base::counts::{count, plural};
 use quorate_engine::campaign::{Coverage, SourceFile};
 use quorate_page::escaped;
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::flag_value_parsers::count;
+use quorate_base::counts::count;
 
 /// The size of the area within the axes, whose upper left corner is the origin of the drawing.
 const WIDTH: f64 = 620.0;

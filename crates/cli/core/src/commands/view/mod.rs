@@ -19,11 +19,11 @@ use crate::flag_value_parsers::parse_address;
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::program_name::quorate;
+use quorate_base::user_text::shell_path;
 use quorate_engine::campaign::Record;
-use quorate_history::Error;
 use quorate_history::WorkloadKind;
-use quorate_history::program_name::quorate;
-use quorate_history::user_text::shell_path;
 use quorate_judge::{Consistency, Judge, input};
 
 use crate::commands::history_args::{FormatName, workload_parser};

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorate_base::spelling::with_underscores;
+use quorate_base::user_text::{printable, shell_path};
 use quorate_engine::campaign::{Assurance, Finding};
-use quorate_history::user_text::{printable, shell_path};
-use quorate_history::with_underscores;
 use quorate_page::escaped;
 
 use super::assurance_section;

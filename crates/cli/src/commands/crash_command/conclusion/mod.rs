@@ -5,13 +5,13 @@ mod pass;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::advice::Setting;
+use quorate_base::counts::{count, first_of, plural};
+use quorate_base::user_text::{printable, shell_path};
 use quorate_cli_core::campaign::grid::{Grid, Row, Run, RunResult};
 use quorate_cli_core::campaign::qualified_pass;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{count, first_of, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{Assurance, Ended, Report, Standing};
-use quorate_history::user_text::{printable, shell_path};
 use quorate_run_crash::{Pair, PairResult, PointFault, Settings, Sweep, SweepFindings};
 use serde_json::{Value, json};
 

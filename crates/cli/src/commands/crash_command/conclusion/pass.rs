@@ -3,8 +3,8 @@
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
+use quorate_base::counts::{count, plural};
 use quorate_cli_core::campaign::grid::RunResult;
-use quorate_cli_core::flag_value_parsers::{count, plural};
 use quorate_engine::campaign::Assurance;
 use quorate_engine::campaign::Condition::{Control, Judged, Work};
 use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};

@@ -5,9 +5,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_base::{Error, files};
 use quorate_engine::document::Lookalike;
-use quorate_engine::files;
-use quorate_history::Error;
 use serde_json::{Map, Value};
 
 use super::table::{self, Handling};

@@ -10,7 +10,7 @@ use std::iter::Peekable;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use table::Handling::{
     self, DefaultSwitch, FeatureGates, Founding, Ignored, IgnoredSwitch, Obsolete, Refused,
     Supported, SupportedUnlessZero, Switch,

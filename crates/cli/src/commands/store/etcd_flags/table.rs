@@ -207,7 +207,7 @@ const IGNORED_BY_ETCD: &[&str] = &[
 
 /// The flag that a misspelt one most likely stands for.
 pub(super) fn closest(name: &str) -> Option<&'static str> {
-    quorate_history::closest(name, FLAGS.iter().map(|(known, _)| *known))
+    quorate_base::spelling::closest(name, FLAGS.iter().map(|(known, _)| *known))
 }
 
 /// Why a feature gate has no effect.

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use quorate_base::Error;
 use quorate_cli_core::flag_value_parsers::parse_duration;
 use quorate_engine::Seed;
-use quorate_history::Error;
 use quorate_record::{Access, Endpoint, Feature, User, Workload};
 
 /// Every client lists all keys, and writes them all at the end.

@@ -5,10 +5,10 @@ use std::num::NonZeroU32;
 use std::process;
 
 use clap::Args;
+use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{parse_count, parse_number, parse_seed};
 use quorate_engine::Seed;
-use quorate_history::Error;
 use quorate_history::{Event, EventKind, Time, write_event};
 use quorate_record::{ClientProcess, Feature, run_client};
 

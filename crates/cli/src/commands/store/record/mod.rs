@@ -11,13 +11,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use quorate_base::Error;
+use quorate_base::counts::plural;
+use quorate_base::user_text::shell_word;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{parse_duration, parse_seed, plural};
+use quorate_cli_core::flag_value_parsers::{parse_duration, parse_seed};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_engine::Seed;
-use quorate_history::Error;
-use quorate_history::user_text::shell_word;
 use quorate_record::{Feature, Recorder, Recording};
 
 use self::client_args::{AccessArgs, WorkloadArgs};

@@ -9,13 +9,13 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, Command, FromArgMatches as _, ValueEnum};
+use quorate_base::Error;
+use quorate_base::user_text::{shell_path, shell_word};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{
     parse_bytes, parse_count, parse_duration, parse_number,
 };
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
-use quorate_history::user_text::{shell_path, shell_word};
 use quorate_server::{
     About, InitialCluster, InitialState, Limits, LoginTokens, Options, OptionsError, Retention,
     RunError, ServeError, Settings, Timing, Url,

@@ -1,8 +1,8 @@
 //! `quorate wal inspect`: prints every record of a log, then its final state.
 
+use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Output, Paint};
-use quorate_history::Error;
 use quorate_wal::inspect::{self, ItemKind, Seal, Segment, SegmentItem};
 use serde::Serialize;
 

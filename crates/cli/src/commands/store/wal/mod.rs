@@ -6,9 +6,9 @@ mod inspect;
 mod verify;
 
 use clap::{Args, Subcommand};
+use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 
 use crate::commands::store::data_dir::{DataDir, DirArgs};
 

@@ -1,9 +1,9 @@
 //! `quorate wal verify`: prints the damage in a log, and what the member's recovery would do about
 //! it.
 
+use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_history::Error;
 use quorate_member::{RecoveryError, RecoveryPreview, StartFrom};
 use quorate_proto::raftpb;
 use quorate_vfs::DiskPath;

@@ -1,12 +1,13 @@
 //! What the runs of `--verify` add up to, as text, as JSON and as an exit code.
 
+use quorate_base::counts::plural;
+use quorate_base::units::RoundedNanos;
+use quorate_base::user_text::printable;
 use quorate_cli_core::campaign::{assurance_rows, qualified_pass};
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::{RoundedNanos, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::Nanos;
 use quorate_engine::campaign::{Assurance, Found};
-use quorate_history::user_text::printable;
 use quorate_run_core::Plan;
 use serde::Serialize;
 use serde_json::{Value, json};

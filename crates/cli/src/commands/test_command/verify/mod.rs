@@ -4,21 +4,21 @@ mod answer;
 
 use std::path::{Path, PathBuf};
 
+use quorate_base::counts::plural;
+use quorate_base::stopwatch::Stopwatch;
+use quorate_base::user_text::{shell_path, shell_word};
+use quorate_base::{Cancellation, Error};
 use quorate_cli_core::build_info;
 use quorate_cli_core::campaign::CampaignArgs;
 use quorate_cli_core::commands::replay::{cannot_write, repro_file};
 use quorate_cli_core::commands::shrink::Description;
 use quorate_cli_core::exit_codes::Exit;
-use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Found, ShrinkLimits, investigate_failure, repro};
-use quorate_engine::stopwatch::Stopwatch;
-use quorate_engine::{Cancellation, Nanos, Seed};
-use quorate_history::Error;
-use quorate_history::user_text::{shell_path, shell_word};
+use quorate_engine::{Nanos, Seed};
 use quorate_run_core::archive::is_archive;
 use quorate_run_core::{Cluster, Plan};
 use quorate_run_test::{

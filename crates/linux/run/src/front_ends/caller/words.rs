@@ -1,6 +1,6 @@
 //! The words of a command, as a line for the shell and as a name.
 
-use quorate_history::user_text::single_quoted;
+use quorate_base::user_text::single_quoted;
 
 /// Longer names would make long paths of failures.
 const MAX_NAME_CHARACTERS: usize = 80;

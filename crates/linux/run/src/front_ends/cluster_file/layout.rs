@@ -3,8 +3,8 @@
 //! The reader of the tables would call each of their entries unknown, and advise to remove it. This
 //! names the one mistake instead.
 
+use quorate_base::spelling::closest;
 use quorate_engine::document::{Misfit, misfit};
-use quorate_history::closest;
 use serde::de::{self, DeserializeOwned, Visitor};
 use toml::{Table, Value};
 

@@ -7,12 +7,14 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use quorate_base::Error;
+use quorate_base::spelling::closest;
 use quorate_engine::Nanos;
 use quorate_engine::nemesis::{
     ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
 };
 use quorate_engine::quantity::{Bytes, Choices, Quantity, Within, single};
-use quorate_history::{Consistency, Error, Model, closest};
+use quorate_history::{Consistency, Model};
 use quorate_linux::machine_settings::{FileSystem, User};
 use serde::{Deserialize, Deserializer};
 

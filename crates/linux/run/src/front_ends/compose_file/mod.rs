@@ -18,9 +18,10 @@ mod workload;
 
 use std::path::{Path, PathBuf};
 
+use quorate_base::Location;
 use quorate_compose::{Options, Place, Problem, Project};
 use quorate_engine::campaign::Shrinker;
-use quorate_engine::document::{DocumentError, Location, Misfit};
+use quorate_engine::document::{DocumentError, Misfit};
 use quorate_image::TagPolicy;
 
 use self::networks::Networks;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::files;
+use quorate_base::secrets::{self, variable_of};
 use quorate_compose::{Content, Project};
-use quorate_engine::files;
-use quorate_history::secrets::{self, variable_of};
 
 use crate::secret_files::{self, Kind};
 

@@ -3,9 +3,9 @@
 //! They are written out as one, with a line for each value. So both formats have one reader, and
 //! the line of its error leads back to a place in the Compose file.
 
+use quorate_base::spelling::closest;
 use quorate_compose::{Entry, Node, Place, Problem, Project, Service, Value};
 use quorate_engine::document::{self, DocumentError, Misfit};
-use quorate_history::closest;
 
 use crate::cluster::require_known;
 use crate::front_ends::cluster_file::ClusterFile;

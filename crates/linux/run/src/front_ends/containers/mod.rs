@@ -23,9 +23,9 @@ mod volumes;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_base::Error;
 use quorate_compose::{Problem, Service};
 use quorate_engine::document::Misfit;
-use quorate_history::Error;
 use quorate_image::{Config, Image};
 use quorate_linux::SHELL;
 use quorate_linux::container::{Container, Volume, VolumeSource};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::user_text::printable;
 use quorate_engine::trace::{Answer, Exchange, Kind, TraceEvent};
 use quorate_engine::{NodeId, WorldTime};
-use quorate_history::user_text::printable;
 use quorate_linux::kernel::Kernel;
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::waits::{MIN_WAIT, ThreadState, Waits};

@@ -7,10 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
 use std::{process, thread};
 
-use quorate_engine::Cancellation;
+use quorate_base::stopwatch::process_time;
+use quorate_base::{Cancellation, Error};
 use quorate_engine::campaign::Runner;
-use quorate_engine::stopwatch::process_time;
-use quorate_history::Error;
 use quorate_linux::supervisor::ProcessorClaim;
 
 use super::super::checkpoint_memory::share_among_jobs;
@@ -57,8 +56,8 @@ fn serve() -> io::Result<()> {
 }
 
 fn adopt(list: &[(String, String, bool)]) {
-    quorate_history::secrets::learn(|known| {
-        *known = quorate_history::secrets::Secrets::default();
+    quorate_base::secrets::learn(|known| {
+        *known = quorate_base::secrets::Secrets::default();
         list.iter().for_each(|(label, text, is_secret)| known.add(label, None, text, *is_secret));
     });
 }

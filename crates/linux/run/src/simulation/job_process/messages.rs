@@ -25,7 +25,7 @@ pub(super) struct Request {
     pub(super) jobs: usize,
     /// Only the campaign knows which processors the other jobs use.
     pub(super) processor: Option<usize>,
-    /// The [list](quorate_history::secrets::Secrets::list) of the campaign's secrets. A signature
+    /// The [list](quorate_base::secrets::Secrets::list) of the campaign's secrets. A signature
     /// leaves them out, and has to be the same in any process.
     pub(super) secrets: Vec<(String, String, bool)>,
 }

@@ -11,10 +11,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_base::advice::Setting;
-use quorate_engine::Cancellation;
+use quorate_base::stopwatch::RunningChildTime;
+use quorate_base::{Cancellation, Error};
 use quorate_engine::campaign::{Counted, RunRequest};
-use quorate_engine::stopwatch::RunningChildTime;
-use quorate_history::Error;
 use quorate_linux::host_files::HostFiles;
 use quorate_linux::supervisor::ProcessorClaim;
 
@@ -128,7 +127,7 @@ impl JobProcess {
     fn ask(&mut self, plan: &Arc<Plan>, run: &RunRequest, jobs: usize) -> io::Result<Reply> {
         let claim = ProcessorClaim::least_used();
         let processor = claim.as_ref().map(ProcessorClaim::processor);
-        let secrets = quorate_history::secrets::known().list().to_vec();
+        let secrets = quorate_base::secrets::known().list().to_vec();
         let request =
             Request { plan: Arc::clone(plan), run: run.clone(), jobs, processor, secrets };
         send(self.socket.get_ref(), &request)?;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use percent_encoding::utf8_percent_encode;
-use quorate_history::closest;
+use quorate_base::spelling::closest;
 
 use super::http::{self, FORM, Url};
 use super::{Mistake, Request, mistake};

@@ -1,6 +1,6 @@
 //! Says which write is wrong, what it should have left, and what the reads have shown.
 
-use quorate_engine::judge::text::plural;
+use quorate_base::counts::plural;
 
 use super::Requests;
 use super::check::{Difference, Mismatch};

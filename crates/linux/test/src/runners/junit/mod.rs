@@ -18,7 +18,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 
 use super::build::Build;

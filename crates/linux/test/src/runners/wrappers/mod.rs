@@ -35,7 +35,7 @@ mod shell_syntax;
 mod steps;
 mod tox;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_run_core::front_ends::caller::file_name;
 
 use super::build::Build;

@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use quorate_history::Error;
+use quorate_base::Error;
 use quorate_linux::TEMPORARY_FOLDERS;
 use quorate_run_core::front_ends::caller::{file_name, shell_line};
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_history::Error;
+use quorate_base::Error;
 
 use super::{Unwrapped, recipe};
 use crate::runners::build::Build;

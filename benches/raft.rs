@@ -7,8 +7,8 @@ use std::hint::black_box;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use quorate_raft::{
-    Configuration, Effect, EntryMeta, Event, HardState, Log, LogIndex, Message, NodeId, Options,
-    Raft, ReadId, Restored, Role, Snapshot, Term, TimerKind,
+    Configuration, Effect, EntryMeta, HardState, Log, LogIndex, Message, NodeId, Options, Raft,
+    RaftEvent, ReadId, Restored, Role, Snapshot, Term, TimerKind,
 };
 
 /// Beyond this many entries a group starts over, so that a long measurement fits into memory.
@@ -28,29 +28,29 @@ impl Cluster {
         let members = (1..=3).map(|id| member(id, Log::new())).collect();
         let mut cluster = Cluster { members, network: VecDeque::new(), reads: 0, answered: 0 };
         for id in [3, 2, 1] {
-            cluster.step(NodeId(id), Event::Timer(TimerKind::Election));
+            cluster.step(NodeId(id), RaftEvent::Timer(TimerKind::Election));
         }
-        cluster.step(NodeId(1), Event::Timer(TimerKind::Jitter));
+        cluster.step(NodeId(1), RaftEvent::Timer(TimerKind::Jitter));
         assert_eq!(cluster.members[0].role(), Role::Leader);
         cluster
     }
 
     /// One event, and all that follows from it.
-    fn step(&mut self, to: NodeId, event: Event) {
+    fn step(&mut self, to: NodeId, event: RaftEvent) {
         self.handle(to, event);
         while let Some(message) = self.network.pop_front() {
-            self.handle(message.to, Event::Message(message));
+            self.handle(message.to, RaftEvent::Message(message));
         }
     }
 
-    fn handle(&mut self, id: NodeId, event: Event) {
+    fn handle(&mut self, id: NodeId, event: RaftEvent) {
         let raft = &mut self.members[id.0 as usize - 1];
         let mut next = Some(event);
         while let Some(event) = next.take() {
             raft.handle(event);
             while let Some(effect) = raft.poll() {
                 match effect {
-                    Effect::Persist { id, .. } => next = Some(Event::Persisted(id)),
+                    Effect::Persist { id, .. } => next = Some(RaftEvent::Persisted(id)),
                     // The write that it waits for is done before anything is delivered.
                     Effect::Send { message, .. } => self.network.push_back(message),
                     Effect::ReadReady { .. } => self.answered += 1,
@@ -70,7 +70,7 @@ impl Cluster {
 
     /// Proposes, and sees it committed by all.
     fn propose(&mut self, sizes: &[u32]) {
-        self.step(NodeId(1), Event::Propose { sizes: sizes.iter().copied().collect() });
+        self.step(NodeId(1), RaftEvent::Propose { sizes: sizes.iter().copied().collect() });
         let last = self.members[0].log().last_index();
         assert!(self.members.iter().all(|member| member.commit() == last));
     }
@@ -119,12 +119,12 @@ fn proposals(criterion: &mut Criterion) {
 fn heartbeats(criterion: &mut Criterion) {
     let mut cluster = Cluster::new();
     criterion.bench_function("heartbeat/three_members", |bencher| {
-        bencher.iter(|| cluster.step(NodeId(1), Event::Timer(TimerKind::Heartbeat)));
+        bencher.iter(|| cluster.step(NodeId(1), RaftEvent::Timer(TimerKind::Heartbeat)));
     });
     criterion.bench_function("read_index/three_members", |bencher| {
         bencher.iter(|| {
             cluster.reads += 1;
-            cluster.step(NodeId(1), Event::Read(ReadId(cluster.reads)));
+            cluster.step(NodeId(1), RaftEvent::Read(ReadId(cluster.reads)));
             assert_eq!(cluster.answered, cluster.reads);
         });
     });

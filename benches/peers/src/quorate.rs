@@ -6,8 +6,8 @@
 
 use bytes::Bytes;
 use quorate_raft::{
-    Body, Configuration, Effect, EntryRange, Event, HardState, IoId, LogIndex, Message, NodeId,
-    Options, Raft, Restored, Role, Snapshot, TimerKind,
+    Body, Configuration, Effect, EntryRange, HardState, IoId, LogIndex, Message, NodeId, Options,
+    Raft, RaftEvent, Restored, Role, Snapshot, TimerKind,
 };
 
 use crate::network::Network;
@@ -46,7 +46,7 @@ impl Group for Quorate {
         let mut group = Quorate { members: [1, 2, 3].map(Member::new), network: Network::new() };
         let [first, ..] = &mut group.members;
         for timer in [TimerKind::Election, TimerKind::Jitter] {
-            first.step(Event::Timer(timer), Vec::new(), &mut group.network);
+            first.step(RaftEvent::Timer(timer), Vec::new(), &mut group.network);
         }
         group.pump();
         assert_eq!(group.members[0].raft.role(), Role::Leader, "member 1 is the only candidate");
@@ -59,7 +59,7 @@ impl Group for Quorate {
         leader.proposed.extend(payloads);
         let sizes = leader.proposed[before..].iter().map(|payload| payload.len() as u32).collect();
         // Effects wait until `pump`, so that consecutive proposals share a write and a message.
-        leader.raft.handle(Event::Propose { sizes });
+        leader.raft.handle(RaftEvent::Propose { sizes });
     }
 
     fn pump(&mut self) {
@@ -117,15 +117,15 @@ impl Member {
         }
         while let Some(Envelope { message, payloads }) = network.receive(self.raft.id().0) {
             busy = true;
-            self.step(Event::Message(message), payloads, network);
+            self.step(RaftEvent::Message(message), payloads, network);
         }
         busy
     }
 
     /// Handles one event. `payloads` belong to the entries that the event carries.
-    fn step(&mut self, event: Event, payloads: Vec<Bytes>, network: &mut Network<Envelope>) {
+    fn step(&mut self, event: RaftEvent, payloads: Vec<Bytes>, network: &mut Network<Envelope>) {
         let first = match &event {
-            Event::Message(Message { body: Body::Append { previous_index, .. }, .. }) => {
+            RaftEvent::Message(Message { body: Body::Append { previous_index, .. }, .. }) => {
                 previous_index.next()
             }
             _ => self.raft.log().last_index().next(),
@@ -151,7 +151,7 @@ impl Member {
                     if let Some(range) = entries {
                         self.write(range, first, &mut payloads);
                     }
-                    self.raft.handle(Event::Persisted(id));
+                    self.raft.handle(RaftEvent::Persisted(id));
                     self.last_write = Some(id);
                 }
                 Effect::Send { message, after } => {

@@ -26,7 +26,7 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, OnceLock, PoisonError};
 
 pub use self::recognition::{assignments, is_plain_word, is_secret, is_secret_by_name};
-use self::search::{Found, Index};
+use self::search::{Index, Occurrence};
 
 const OPENING: &str = "[secret:";
 
@@ -208,7 +208,7 @@ impl Secrets {
         self.found_in(text).into_iter().map(|it| it.range).collect()
     }
 
-    fn found_in(&self, text: &[u8]) -> Vec<Found> {
+    fn found_in(&self, text: &[u8]) -> Vec<Occurrence> {
         let secrets = self.values.iter().map(|it| (it, it.is_secret));
         self.for_texts.get_or_init(|| Index::of(secrets)).find(text)
     }
@@ -246,7 +246,7 @@ impl Secrets {
             let mut steps = reference.split(':');
             let value = self.value(steps.next()?)?.to_owned();
             let replacement = steps.try_fold(value, |text, step| spellings::apply(step, &text))?;
-            Some(Found { range, replacement, is_whole: true })
+            Some(Occurrence { range, replacement, is_whole: true })
         });
         replaced(text, found.collect())
     }
@@ -288,20 +288,20 @@ fn reference_len(text: &[u8]) -> Option<usize> {
     (end > 0 && rest[end] == b']').then_some(OPENING.len() + end + 1)
 }
 
-fn replaced(text: &str, found: Vec<Found>) -> Cow<'_, str> {
+fn replaced(text: &str, found: Vec<Occurrence>) -> Cow<'_, str> {
     match spliced(text.as_bytes(), found) {
         Cow::Borrowed(_) => Cow::Borrowed(text),
         Cow::Owned(bytes) => Cow::Owned(String::from_utf8_lossy(&bytes).into_owned()),
     }
 }
 
-fn spliced(text: &[u8], found: Vec<Found>) -> Cow<'_, [u8]> {
+fn spliced(text: &[u8], found: Vec<Occurrence>) -> Cow<'_, [u8]> {
     if found.is_empty() {
         return Cow::Borrowed(text);
     }
     let mut result = Vec::with_capacity(text.len());
     let mut copied = 0;
-    for Found { range, replacement, .. } in found {
+    for Occurrence { range, replacement, .. } in found {
         result.extend_from_slice(&text[copied..range.start]);
         result.extend_from_slice(replacement.as_bytes());
         copied = range.end;

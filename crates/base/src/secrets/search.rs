@@ -37,7 +37,7 @@ struct Spelling {
     is_word: bool,
 }
 
-pub(super) struct Found {
+pub(super) struct Occurrence {
     pub(super) range: Range<usize>,
     pub(super) replacement: String,
     pub(super) is_whole: bool,
@@ -77,7 +77,7 @@ impl Index {
     }
 
     /// The secrets of a text from left to right. Of those that begin at one place, the longest wins.
-    pub(super) fn find(&self, text: &[u8]) -> Vec<Found> {
+    pub(super) fn find(&self, text: &[u8]) -> Vec<Occurrence> {
         let mut found = Vec::new();
         if self.spellings.is_empty() {
             return found;
@@ -109,7 +109,7 @@ impl Index {
         found
     }
 
-    fn at(&self, text: &[u8], start: usize, key: u32) -> Option<Found> {
+    fn at(&self, text: &[u8], start: usize, key: u32) -> Option<Occurrence> {
         let places = self.places.get(&key)?;
         let is_after_cut = MARKS_BEFORE.iter().any(|it| text[..start].ends_with(it.as_bytes()));
         let possible = places.iter().filter(|(_, offset)| *offset == 0 || is_after_cut);
@@ -121,7 +121,7 @@ impl Index {
 
 impl Spelling {
     /// Whether the text has this spelling at `start`, from its byte `offset` on.
-    fn at(&self, text: &[u8], start: usize, offset: usize) -> Option<Found> {
+    fn at(&self, text: &[u8], start: usize, offset: usize) -> Option<Occurrence> {
         let own = &self.text.as_bytes()[offset..];
         let common = own.iter().zip(&text[start..]).take_while(|(one, other)| one == other).count();
         let is_cut = |len: &usize| begins_with_mark(&text[start + len..]);
@@ -134,7 +134,7 @@ impl Spelling {
             return None;
         }
         if is_whole {
-            return Some(Found {
+            return Some(Occurrence {
                 range,
                 replacement: format!("{OPENING}{}]", self.reference),
                 is_whole,
@@ -142,7 +142,7 @@ impl Spelling {
         }
         self.text.get(offset..offset + len).filter(|it| it.len() >= MIN_PIECE_BYTES)?;
         let replacement = format!("{OPENING}{}:{offset}-{}]", self.reference, offset + len);
-        Some(Found { range, replacement, is_whole })
+        Some(Occurrence { range, replacement, is_whole })
     }
 }
 

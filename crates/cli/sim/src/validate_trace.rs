@@ -14,7 +14,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_page::trace::{Kind, TraceEvent};
 use quorate_spec::trace::{
-    Body, End, Event, Group, Message, Role, Run, ServerId, ServerState, Voters,
+    Body, End, Group, Message, Role, Run, ServerEvent, ServerId, ServerState, Voters,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -124,7 +124,9 @@ fn validate(file: &Path) -> Result<Validation, Error> {
             .filter_map(|sent| Some((sent.to, to_message(&sent.message)?)))
             .collect();
         let event = to_event(&line.kind);
-        if after.is_none() && !matches!(event, Event::Stop | Event::Damage | Event::Replace) {
+        if after.is_none()
+            && !matches!(event, ServerEvent::Stop | ServerEvent::Damage | ServerEvent::Replace)
+        {
             continue;
         }
         if let Err(divergence) = run.step(
@@ -158,15 +160,15 @@ struct MemberState {
     configuration_index: u64,
 }
 
-fn to_event(kind: &Kind) -> Event {
+fn to_event(kind: &Kind) -> ServerEvent {
     match kind {
-        Kind::Boot { .. } => Event::Start,
-        Kind::Crash | Kind::PowerLoss | Kind::Halt => Event::Stop,
-        Kind::Damage { .. } => Event::Damage,
-        Kind::Replaced => Event::Replace,
+        Kind::Boot { .. } => ServerEvent::Start,
+        Kind::Crash | Kind::PowerLoss | Kind::Halt => ServerEvent::Stop,
+        Kind::Damage { .. } => ServerEvent::Damage,
+        Kind::Replaced => ServerEvent::Replace,
         Kind::Message { from, message, .. } => to_message(message)
-            .map_or(Event::Other, |message| Event::Receive { from: *from, message }),
-        _ => Event::Other,
+            .map_or(ServerEvent::Other, |message| ServerEvent::Receive { from: *from, message }),
+        _ => ServerEvent::Other,
     }
 }
 

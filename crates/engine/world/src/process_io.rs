@@ -149,7 +149,7 @@ impl<'a, M: Clone> Io<'a, M> {
         assert!(!process.between_machines, "the machine of {node} is being replaced already");
         process.between_machines = true;
         let now = self.state.now;
-        self.state.queue.push(now, crate::environment::Event::Replace { node, takes });
+        self.state.queue.push(now, crate::environment::QueuedEvent::Replace { node, takes });
     }
 
     /// The node's own stream of draws for `purpose`. It runs on across restarts.

@@ -8,10 +8,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Import;
-use super::event_pairing::{Event, Type, of_clients};
+use super::event_pairing::{ProcessEvent, Type, of_clients};
 use crate::Reason;
 
-pub(super) fn sort(events: &mut [Event<'_>], import: &mut Import<'_>) {
+pub(super) fn sort(events: &mut [ProcessEvent<'_>], import: &mut Import<'_>) {
     let is_indexed = has_unique_indexes(events);
     let indexes = of_clients(events).filter_map(|event| Some((event.index?, event.at)));
     let mut late = LateEvents::default();
@@ -70,7 +70,7 @@ impl<K: Copy + Ord> LateEvents<K> {
     }
 }
 
-fn has_unique_indexes(events: &[Event<'_>]) -> bool {
+fn has_unique_indexes(events: &[ProcessEvent<'_>]) -> bool {
     let mut indexes: Vec<_> = of_clients(events).map(|event| event.index).collect();
     indexes.sort_unstable();
     indexes.first() != Some(&None) && indexes.windows(2).all(|pair| pair[0] != pair[1])
@@ -79,8 +79,8 @@ fn has_unique_indexes(events: &[Event<'_>]) -> bool {
 /// Sorts by a field that all clients' events have. Any other event without it follows its
 /// predecessor.
 fn sort_by<K: Copy + Ord>(
-    events: &mut [Event<'_>],
-    field: for<'e> fn(&'e mut Event<'_>) -> &'e mut Option<K>,
+    events: &mut [ProcessEvent<'_>],
+    field: for<'e> fn(&'e mut ProcessEvent<'_>) -> &'e mut Option<K>,
 ) {
     let mut previous = None;
     for event in events.iter_mut() {
@@ -91,13 +91,13 @@ fn sort_by<K: Copy + Ord>(
 }
 
 /// Whether no process has an event with an earlier time than its previous one.
-fn clocks_advance(events: &[Event<'_>]) -> bool {
+fn clocks_advance(events: &[ProcessEvent<'_>]) -> bool {
     let mut clocks = BTreeMap::new();
     of_clients(events).all(|event| clocks.insert(event.process, event.time).flatten() <= event.time)
 }
 
 /// Whether each process alternates between invocations and completions.
-fn is_paired(events: &[Event<'_>]) -> bool {
+fn is_paired(events: &[ProcessEvent<'_>]) -> bool {
     let mut open = BTreeSet::new();
     of_clients(events).all(|event| match event.kind {
         Type::Invoke => open.insert(event.process),
@@ -107,7 +107,7 @@ fn is_paired(events: &[Event<'_>]) -> bool {
 
 /// Makes the events of several clients at one time concurrent: the file's order has proved to mean
 /// nothing between clients.
-fn mark_ties(events: &mut [Event<'_>]) {
+fn mark_ties(events: &mut [ProcessEvent<'_>]) {
     for tied in events.chunk_by_mut(|one, other| one.time == other.time) {
         let first = tied.iter().find_map(|event| event.process);
         if of_clients(tied).any(|event| event.process != first) {

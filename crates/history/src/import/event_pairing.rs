@@ -35,7 +35,7 @@ pub(super) enum Type {
 
 /// One event of a process.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Event<'a> {
+pub(super) struct ProcessEvent<'a> {
     pub(super) at: usize,
     /// The source text.
     pub(super) text: &'a str,
@@ -70,21 +70,25 @@ pub(super) type Moment = (u64, u32);
 pub(super) fn events_of<'a>(
     mut forms: Forms<'a>,
     clients: &ClientNumbers<'_>,
-) -> impl Iterator<Item = Result<Event<'a>, ImportError>> {
+) -> impl Iterator<Item = Result<ProcessEvent<'a>, ImportError>> {
     std::iter::from_fn(move || {
         let mut fields = Fields::default();
         let map = forms.next_with(|name, value| fields.set(name, value))?;
-        Some(map.and_then(|map| Event::of_map(map, &fields, clients)))
+        Some(map.and_then(|map| ProcessEvent::of_map(map, &fields, clients)))
     })
 }
 
 /// The clients' events, without those of the nemesis.
-pub(super) fn of_clients<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
+pub(super) fn of_clients<'e, 'a>(
+    events: &'e [ProcessEvent<'a>],
+) -> impl Iterator<Item = &'e ProcessEvent<'a>> {
     events.iter().filter(|event| event.process.is_some())
 }
 
 /// The clients' invocations.
-pub(super) fn invocations<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
+pub(super) fn invocations<'e, 'a>(
+    events: &'e [ProcessEvent<'a>],
+) -> impl Iterator<Item = &'e ProcessEvent<'a>> {
     of_clients(events).filter(|event| event.kind == Type::Invoke)
 }
 
@@ -127,7 +131,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-impl<'a> Event<'a> {
+impl<'a> ProcessEvent<'a> {
     fn of_map(
         map: Form<'a>,
         fields: &Fields<'a>,
@@ -271,10 +275,14 @@ pub(super) trait Workload {
     const HAS_EVENTS_OF_FILE: bool = true;
 
     /// Translates an invocation.
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError>;
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError>;
 
     /// Translates an `:ok`.
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError>;
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError>;
 
     /// The part of an update's value that its completion repeats.
     fn argument<'a>(&self, _f: &str, value: Form<'a>) -> Form<'a> {
@@ -282,7 +290,7 @@ pub(super) trait Workload {
     }
 
     /// Translates a `:fail` that is a result rather than an error, such as a failed compare.
-    fn fail_to_result(&self, _invoked: &Op, _event: &Event<'_>) -> Option<OpResult> {
+    fn fail_to_result(&self, _invoked: &Op, _event: &ProcessEvent<'_>) -> Option<OpResult> {
         None
     }
 }
@@ -311,7 +319,7 @@ impl Lines {
 
 impl Import<'_> {
     /// Counts an event for the outcomes of its function.
-    pub(super) fn count_outcome(&mut self, event: &Event<'_>) {
+    pub(super) fn count_outcome(&mut self, event: &ProcessEvent<'_>) {
         let step = match event.kind {
             Type::Invoke => Counted::Invoke,
             Type::Ok => Counted::Ok,
@@ -330,7 +338,7 @@ impl Import<'_> {
         &mut self,
         name: Option<WorkloadKind>,
         mut workload: W,
-        events: impl Iterator<Item = Result<Event<'a>, ImportError>>,
+        events: impl Iterator<Item = Result<ProcessEvent<'a>, ImportError>>,
     ) -> Result<History, ImportError> {
         let mut source = self.source.clone();
         source.extend(name.map(|name| (WORKLOAD.to_owned(), name.name().into())));
@@ -394,7 +402,7 @@ impl Import<'_> {
 }
 
 /// Whether an update completes with a value that the workload ignores, and that is news.
-fn has_other_value(workload: &impl Workload, invoked: Form<'_>, event: &Event<'_>) -> bool {
+fn has_other_value(workload: &impl Workload, invoked: Form<'_>, event: &ProcessEvent<'_>) -> bool {
     let argument = |value| canonical(workload.argument(event.f, value)).into_owned();
     event.kind == Type::Ok
         && event.f != "txn"
@@ -405,7 +413,7 @@ fn has_other_value(workload: &impl Workload, invoked: Form<'_>, event: &Event<'_
         && argument(event.value) != argument(invoked)
 }
 
-fn unpaired(event: &Event<'_>, process: u64) -> ImportError {
+fn unpaired(event: &ProcessEvent<'_>, process: u64) -> ImportError {
     let what = if !event.names_process {
         "this operation has no :process, which it needs unless each invocation is followed by its completion".to_owned()
     } else if event.kind == Type::Invoke {

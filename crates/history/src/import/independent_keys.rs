@@ -1,14 +1,14 @@
 //! Jepsen's independent keys: one test runs a workload on many keys, and writes each value as
 //! `[key value]`. Other programs write a `:key` beside the value.
 //!
-//! This module moves the key into [`Event::key`], so that a workload sees its own values. Where a
-//! pair may be a key with a value or a value by itself, a remark says how it was read.
+//! This module moves the key into [`ProcessEvent::key`], so that a workload sees its own values.
+//! Where a pair may be a key with a value or a value by itself, a remark says how it was read.
 
 use std::collections::BTreeMap;
 
 use super::canonical_values::{canonical, key};
 use super::edn::{Form, Kind};
-use super::event_pairing::{Event, Type, invocations, of_clients};
+use super::event_pairing::{ProcessEvent, Type, invocations, of_clients};
 use super::micro_ops::is_keyed_transaction;
 use super::{Import, ImportError};
 use crate::{Data, WorkloadKind};
@@ -16,14 +16,15 @@ use crate::{Data, WorkloadKind};
 /// Gives each event of a client its key, if the history has keys. Without one of Jepsen's
 /// workloads, only a `:key` counts.
 pub(super) fn split(
-    events: &mut [Event<'_>],
+    events: &mut [ProcessEvent<'_>],
     workload: Option<WorkloadKind>,
     import: &mut Import<'_>,
 ) -> Result<(), ImportError> {
     use WorkloadKind::{Broadcast, Counter, GSet, PnCounter, Set, SetFinal, SetFull};
     let has_pairs = workload.is_some_and(|workload| has_pairs(events, workload, import));
     // The `:key` of a failure may only describe its error.
-    let has_key = |it: &Event<'_>| it.key.is_some() && matches!(it.kind, Type::Invoke | Type::Ok);
+    let has_key =
+        |it: &ProcessEvent<'_>| it.key.is_some() && matches!(it.kind, Type::Invoke | Type::Ok);
     if !has_pairs && !of_clients(events).any(has_key) {
         events.iter_mut().for_each(|event| event.key = None);
         return Ok(());
@@ -66,7 +67,7 @@ pub(super) fn split(
 }
 
 /// The key in our models for `name`, which exists once for each independent key.
-pub(super) fn qualified(event: &Event<'_>, name: Form<'_>) -> Data {
+pub(super) fn qualified(event: &ProcessEvent<'_>, name: Form<'_>) -> Data {
     match event.key {
         Some(outer) => format!("[{} {}]", canonical(outer), canonical(name)).into(),
         None => event.name_of_key(name),
@@ -75,7 +76,7 @@ pub(super) fn qualified(event: &Event<'_>, name: Form<'_>) -> Data {
 
 /// The key in the model `kv` for a workload with rules of its own: the function, and after a space
 /// the independent key.
-pub(super) fn function_and_key(event: &Event<'_>) -> Data {
+pub(super) fn function_and_key(event: &ProcessEvent<'_>) -> Data {
     match event.key {
         Some(name) => format!("{} {}", event.f, canonical(name)).into(),
         None => event.f.into(),
@@ -83,7 +84,7 @@ pub(super) fn function_and_key(event: &Event<'_>) -> Data {
 }
 
 /// Gives a process another client for each key, so that no session connects two keys.
-pub(super) fn split_sessions(events: &mut [Event<'_>], import: &mut Import<'_>) {
+pub(super) fn split_sessions(events: &mut [ProcessEvent<'_>], import: &mut Import<'_>) {
     let highest = of_clients(events).filter_map(|event| event.process).max().unwrap_or(0);
     let stride = 10_u64.saturating_pow(highest.max(10).ilog10() + 1);
     let mut keys: BTreeMap<u64, BTreeMap<Data, u64>> = BTreeMap::new();
@@ -102,7 +103,7 @@ pub(super) fn split_sessions(events: &mut [Event<'_>], import: &mut Import<'_>) 
 }
 
 /// Whether the values are written as `[key value]`.
-fn has_pairs(events: &[Event<'_>], workload: WorkloadKind, import: &mut Import<'_>) -> bool {
+fn has_pairs(events: &[ProcessEvent<'_>], workload: WorkloadKind, import: &mut Import<'_>) -> bool {
     use WorkloadKind::*;
     let queries = || invocations(events).filter(|event| event.is_query());
     let updates = || invocations(events).filter(|event| !event.is_query());
@@ -126,7 +127,7 @@ fn has_pairs(events: &[Event<'_>], workload: WorkloadKind, import: &mut Import<'
         }
         Set | SetFinal | SetFull | Broadcast | GSet => {
             let is_set =
-                |it: &Event<'_>| after_plain_key(it.value).is_some_and(Form::is_collection);
+                |it: &ProcessEvent<'_>| after_plain_key(it.value).is_some_and(Form::is_collection);
             let fits = updates().all(|event| after_plain_key(event.value).is_some())
                 && is_each(answers().filter(|event| !event.value.is_nil()), is_set);
             let is_answered_by_key = answers().next().is_none()
@@ -146,7 +147,7 @@ fn has_pairs(events: &[Event<'_>], workload: WorkloadKind, import: &mut Import<'
             let deciding = || invocations(events).filter(|event| event.is_query() || !has_reads);
             let paired = deciding().filter(|event| parts(event).is_some()).count();
             let swaps = updates().filter(|event| event.f == "cas");
-            let is_keyed_swap = |event: &Event<'_>| {
+            let is_keyed_swap = |event: &ProcessEvent<'_>| {
                 event.value.tuple::<3>().is_some() || after_plain_key(event.value).is_some()
             };
             let swaps_by_key = are_updates_pairs && is_each(swaps, is_keyed_swap);
@@ -168,8 +169,8 @@ fn has_pairs(events: &[Event<'_>], workload: WorkloadKind, import: &mut Import<'
 
 /// Whether there are events, and all of them fit.
 fn is_each<'e, 'a: 'e>(
-    events: impl Iterator<Item = &'e Event<'a>>,
-    fits: impl Fn(&Event<'a>) -> bool,
+    events: impl Iterator<Item = &'e ProcessEvent<'a>>,
+    fits: impl Fn(&ProcessEvent<'a>) -> bool,
 ) -> bool {
     let mut events = events.peekable();
     events.peek().is_some() && events.all(fits)
@@ -186,14 +187,14 @@ fn is_versioned(argument: Form<'_>) -> bool {
 }
 
 /// An event's key and the rest of its value. Of `[key old new]`, the rest is the whole.
-fn parts<'a>(event: &Event<'a>) -> Option<(Form<'a>, Form<'a>)> {
+fn parts<'a>(event: &ProcessEvent<'a>) -> Option<(Form<'a>, Form<'a>)> {
     match event.value.tuple() {
         Some([name, _, _]) if event.f == "cas" => Some((name, event.value)),
         _ => event.value.pair().filter(|(_, inner)| event.f != "cas" || inner.pair().is_some()),
     }
 }
 
-fn unwrap(event: &mut Event<'_>) -> Result<(), ImportError> {
+fn unwrap(event: &mut ProcessEvent<'_>) -> Result<(), ImportError> {
     let (name, value) = parts(event).ok_or_else(|| {
         let shape = if event.f == "cas" { "[key [old new]]" } else { "[key value]" };
         let text = event.value.text;
@@ -209,7 +210,7 @@ fn unwrap(event: &mut Event<'_>) -> Result<(), ImportError> {
 
 /// An answer has to name its key. Any other completion may have a value of another shape.
 fn unwrap_completion(
-    event: &mut Event<'_>,
+    event: &mut ProcessEvent<'_>,
     invoked: Option<Form<'_>>,
     allows_bare_answers: bool,
 ) -> Result<(), ImportError> {
@@ -230,6 +231,6 @@ fn expect_key(found: Form<'_>, expected: Option<Form<'_>>) -> Result<(), String>
     }
 }
 
-fn no_key(event: &Event<'_>) -> ImportError {
+fn no_key(event: &ProcessEvent<'_>) -> ImportError {
     ImportError::new(event.at, "this operation names no key, and others do")
 }

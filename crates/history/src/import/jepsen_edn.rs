@@ -5,7 +5,7 @@
 
 use super::edn::Forms;
 use super::event_order::{LateEvents, sort};
-use super::event_pairing::{ClientNumbers, Event, NEMESIS, Type, events_of, of_clients};
+use super::event_pairing::{ClientNumbers, NEMESIS, ProcessEvent, Type, events_of, of_clients};
 use super::named_processes::parse_with_clients;
 use super::workloads::transactions::{self, Transactions};
 use super::{Import, ImportError, porcupine, unreadable_errors, workloads};
@@ -37,7 +37,7 @@ pub(super) fn read_porcupine(import: &mut Import<'_>) -> Result<History, ImportE
 fn ordered_events<'a>(
     forms: Forms<'a>,
     import: &mut Import<'a>,
-) -> Result<Vec<Event<'a>>, ImportError> {
+) -> Result<Vec<ProcessEvent<'a>>, ImportError> {
     let text = import.text;
     let mut events = parse_with_clients(import, |clients| {
         let events: Result<Vec<_>, _> = events_of(forms, clients).collect();
@@ -74,7 +74,7 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
     }
     import.starts_as_nil = transactions::are_of_elle(&head);
     let mut previous = of_clients(&head).next()?.index.map(|_| -1);
-    let key_type = of_clients(&head).flat_map(Event::keys).next()?.kind;
+    let key_type = of_clients(&head).flat_map(ProcessEvent::keys).next()?.kind;
     let mut late = LateEvents::default();
     let events = events_of(forms, &clients).map(|event| {
         let event = event?;
@@ -101,7 +101,7 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
 }
 
 /// Puts an invocation before each completion.
-fn with_invocations(completions: Vec<Event<'_>>) -> Vec<Event<'_>> {
+fn with_invocations(completions: Vec<ProcessEvent<'_>>) -> Vec<ProcessEvent<'_>> {
     let mut events = Vec::with_capacity(2 * completions.len());
     for (number, mut event) in (0..).zip(completions) {
         // Operations without a `:process` need not share a session, so each gets its own.
@@ -109,7 +109,7 @@ fn with_invocations(completions: Vec<Event<'_>>) -> Vec<Event<'_>> {
             event.process = Some(number);
         }
         if event.process.is_some() {
-            events.push(Event { kind: Type::Invoke, ..event });
+            events.push(ProcessEvent { kind: Type::Invoke, ..event });
         }
         events.push(event);
     }

@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 
 use super::edn::{Form, Forms, Kind};
 use super::event_order::sort;
-use super::event_pairing::{ClientNumbers, Event, Fields, Type, of_clients};
+use super::event_pairing::{ClientNumbers, Fields, ProcessEvent, Type, of_clients};
 use super::named_processes::parse_with_clients;
 use super::{Import, ImportError, workloads};
 use crate::{History, Reason};
@@ -227,7 +227,7 @@ fn event<'a>(
     text: &'a str,
     at: usize,
     clients: &ClientNumbers<'_>,
-) -> Result<Event<'a>, ImportError> {
+) -> Result<ProcessEvent<'a>, ImportError> {
     let mut forms = Forms::from(text, at);
     let mut field = || {
         forms.next().unwrap_or_else(|| {
@@ -249,7 +249,7 @@ fn event<'a>(
         value: value.as_ref().ok().copied(),
         ..Fields::default()
     };
-    let mut event = Event::new(process.at, &text[at..], &fields, clients)?;
+    let mut event = ProcessEvent::new(process.at, &text[at..], &fields, clients)?;
     let after = |form: Form<'_>| text[form.at + form.text.len()..].trim_start();
     if event.process.is_none() {
         return Ok(event);

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 
 use super::canonical_values::{canonical, key};
 use super::edn::{Form, Kind};
-use super::event_pairing::{Event, invocations};
+use super::event_pairing::{ProcessEvent, invocations};
 use super::micro_ops::MicroOp;
 use crate::Data;
 
-impl<'a> Event<'a> {
+impl<'a> ProcessEvent<'a> {
     /// The name of its independent key.
     pub(super) fn key_name(&self) -> Option<Data> {
         self.key.map(|form| self.name_of_key(form))
@@ -28,8 +28,8 @@ impl<'a> Event<'a> {
 }
 
 /// Lets strings keep their quotes if one would otherwise get the name of another key.
-pub(super) fn keep_distinct(events: &mut [Event<'_>]) {
-    let keys = || invocations(events).flat_map(Event::keys);
+pub(super) fn keep_distinct(events: &mut [ProcessEvent<'_>]) {
+    let keys = || invocations(events).flat_map(ProcessEvent::keys);
     let strings = BTreeSet::from_iter(keys().filter(|it| it.kind == Kind::Text).map(key));
     if !strings.is_empty() && keys().any(|it| it.kind != Kind::Text && strings.contains(&key(it))) {
         events.iter_mut().for_each(|event| event.quotes_keys = true);

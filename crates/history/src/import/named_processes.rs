@@ -1,15 +1,15 @@
 //! Tells clients from other processes. Jepsen numbers its clients, and names only the nemesis, but
 //! other programs name their clients too.
 
-use super::event_pairing::{ClientNumbers, Event, NEMESIS, Type, of_clients};
+use super::event_pairing::{ClientNumbers, NEMESIS, ProcessEvent, Type, of_clients};
 use super::{Import, ImportError, workloads};
 
 /// The events that `parse` returns once it knows which names are those of clients. These get the
 /// numbers after the highest one of the file.
 pub(super) fn parse_with_clients<'a>(
     import: &mut Import<'_>,
-    parse: impl Fn(&ClientNumbers<'a>) -> Result<Vec<Event<'a>>, ImportError>,
-) -> Result<Vec<Event<'a>>, ImportError> {
+    parse: impl Fn(&ClientNumbers<'a>) -> Result<Vec<ProcessEvent<'a>>, ImportError>,
+) -> Result<Vec<ProcessEvent<'a>>, ImportError> {
     let mut numbers = ClientNumbers::new();
     let events = parse(&numbers)?;
     let first = of_clients(&events).filter_map(|event| event.process).max().map_or(0, |it| it + 1);

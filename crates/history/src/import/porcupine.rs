@@ -2,7 +2,7 @@
 //! like Jepsen's, with the key beside the value.
 
 use super::edn::Form;
-use super::event_pairing::{Event, Workload, of_clients};
+use super::event_pairing::{ProcessEvent, Workload, of_clients};
 use super::{FileFormat, Import, ImportError, independent_keys, key_names};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
 
@@ -11,12 +11,12 @@ pub(super) fn is_function(f: &str) -> bool {
 }
 
 /// Whether the events of a file in Jepsen's form, such as JSON, are Porcupine's.
-pub(super) fn are_in(events: &[Event<'_>]) -> bool {
+pub(super) fn are_in(events: &[ProcessEvent<'_>]) -> bool {
     of_clients(events).next().is_some_and(|first| first.key.is_some() && is_function(first.f))
 }
 
 pub(super) fn record(
-    mut events: Vec<Event<'_>>,
+    mut events: Vec<ProcessEvent<'_>>,
     import: &mut Import<'_>,
 ) -> Result<History, ImportError> {
     import.source.insert("format".to_owned(), FileFormat::PorcupineKv.name().into());
@@ -30,7 +30,7 @@ struct Kv;
 impl Workload for Kv {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let key = event
             .key_name()
             .ok_or_else(|| ImportError::new(event.at, "this operation has no :key"))?;
@@ -43,7 +43,11 @@ impl Workload for Kv {
         .into())
     }
 
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         Ok(match invoked {
             Op::Kv(KvOp::Put { .. }) => KvResult::Put {},
             Op::Kv(KvOp::Append { .. }) => KvResult::Append {},

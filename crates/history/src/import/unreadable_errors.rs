@@ -6,7 +6,7 @@
 
 use super::ImportError;
 use super::edn::{Form, Forms};
-use super::event_pairing::{ClientNumbers, Event, Fields, Type, events_of};
+use super::event_pairing::{ClientNumbers, Fields, ProcessEvent, Type, events_of};
 
 /// How the line of an event begins.
 const OPENINGS: [&str; 2] = ["{:", "#jepsen.history.Op{"];
@@ -16,7 +16,7 @@ pub(super) fn events_despite<'a>(
     error: ImportError,
     text: &'a str,
     clients: &ClientNumbers<'_>,
-) -> Result<Vec<Event<'a>>, ImportError> {
+) -> Result<Vec<ProcessEvent<'a>>, ImportError> {
     let Some(opening) = OPENINGS.into_iter().find(|opening| text.starts_with(opening)) else {
         return Err(error);
     };
@@ -36,7 +36,11 @@ pub(super) fn events_despite<'a>(
 }
 
 /// The event from `at` to the end of `text`, if nothing that is judged is lost with its rest.
-fn without_error<'a>(text: &'a str, at: usize, clients: &ClientNumbers<'_>) -> Option<Event<'a>> {
+fn without_error<'a>(
+    text: &'a str,
+    at: usize,
+    clients: &ClientNumbers<'_>,
+) -> Option<ProcessEvent<'a>> {
     let open = at + text[at..].find('{')?;
     let mut entries = Forms::from(text, open + 1).map_while(Result::ok);
     let mut fields = Fields::default();
@@ -48,8 +52,8 @@ fn without_error<'a>(text: &'a str, at: usize, clients: &ClientNumbers<'_>) -> O
         }
         fields.set(name, entries.next().unwrap_or(Form::nil(name.at)));
     }
-    let event = Event::new(at, &text[at..], &fields, clients).ok()?;
+    let event = ProcessEvent::new(at, &text[at..], &fields, clients).ok()?;
     let has_failed = matches!(event.kind, Type::Fail | Type::Info) && error.is_some();
     let is_whole = text.ends_with('}') && event.names_process && fields.repeated.is_none();
-    (is_whole && (has_failed || event.process.is_none())).then_some(Event { error, ..event })
+    (is_whole && (has_failed || event.process.is_none())).then_some(ProcessEvent { error, ..event })
 }

@@ -19,7 +19,7 @@ use quorate_run_core::simulation::{
 use serde_json::json;
 
 use super::baseline::Baseline;
-use super::check::{Check, Finding, FindingKind, Observation, Pass, SecondRun, Step};
+use super::check::{Check, CheckStep, Finding, FindingKind, Observation, Pass, SecondRun};
 use super::crash_plan::CrashPlan;
 use super::findings::SweepFindings;
 use super::grid::Variant;
@@ -266,13 +266,13 @@ impl DisturbedRun {
         let baseline = self.baseline(cx)?;
         let recovery = self.recovery.as_mut().expect("the recovery has begun");
         match recovery.check.advance(observed.clone()) {
-            Step::Run(words) => return self.start_in_recovery(cx, &words),
-            Step::Wait(pause) => {
+            CheckStep::Run(words) => return self.start_in_recovery(cx, &words),
+            CheckStep::Wait(pause) => {
                 cx.note(|| format!("{pause} pass, so that locks can expire"));
                 self.pause = Some(pause);
                 return Ok(());
             }
-            Step::Passed(pass) => {
+            CheckStep::Passed(pass) => {
                 note_pass(
                     &mut self.findings,
                     &pass,
@@ -280,7 +280,7 @@ impl DisturbedRun {
                     &cx.plan.shown_directory(),
                 );
             }
-            Step::Failed(finding) => {
+            CheckStep::Failed(finding) => {
                 let report =
                     self.report.insert(recovery.report(cx, &finding, &observed, &baseline));
                 cx.fail_unless_known(report.to_exit())?;

@@ -7,7 +7,7 @@ use core::ffi::{CStr, c_char, c_void};
 
 use crate::events::call_supervisor;
 use crate::global::Global;
-use crate::java::api::{Event, Jni, Jvmti, Object, Vm};
+use crate::java::api::{Jni, Jvmti, JvmtiEvent, Object, Vm};
 use crate::protocol::{ADAPT_CLASS, HAS_HOOKS, HASH_ORDER, JUNIT_CLASSES, UNORDERED_CLASSES};
 
 /// A class gets a few dozen instructions and constants, and its stack maps get their long form.
@@ -46,7 +46,7 @@ extern "C" fn on_load(vm: Vm, _options: *const c_char, _reserved: *const c_void)
     {
         jvmti.allow_retransforming();
         // SAFETY: The function has the signature of `jvmtiEventVMInit`.
-        unsafe { jvmti.listen(Event::VmInit, on_init as *const ()) };
+        unsafe { jvmti.listen(JvmtiEvent::VmInit, on_init as *const ()) };
     }
     0
 }
@@ -56,7 +56,7 @@ extern "C" fn on_init(jvmti: Jvmti, jni: Jni, _thread: Object) {
         return;
     }
     // SAFETY: The function has the signature of `jvmtiEventClassFileLoadHook`.
-    unsafe { jvmti.listen(Event::ClassFileLoad, on_class_file as *const ()) };
+    unsafe { jvmti.listen(JvmtiEvent::ClassFileLoad, on_class_file as *const ()) };
     // SAFETY: The call has no buffer.
     let has_hooks = unsafe { call_supervisor(HAS_HOOKS, [0; 6]) } == 1;
     // Only the hooks tell the supervisor which classes are the project's.

@@ -6,7 +6,7 @@ use crate::formula::{Formula, Operator};
 use crate::mistakes::Mistake;
 use crate::small_search::SmallSearch;
 use crate::smt_lib::Query;
-use crate::theory::{Fact, FactKind, Step, Theory};
+use crate::theory::{Fact, FactKind, ProofStep, Theory};
 use crate::{clock_drift, counting, parser};
 
 pub(crate) const TEXT: &str = include_str!("../raft.proof");
@@ -99,7 +99,7 @@ impl Proof {
         Obligation { name: lemma.name.clone(), meaning: &lemma.meaning, subject }
     }
 
-    fn of_step<'a>(&'a self, step: &'a Step, invariant: &'a Fact) -> Obligation<'a> {
+    fn of_step<'a>(&'a self, step: &'a ProofStep, invariant: &'a Fact) -> Obligation<'a> {
         let theory = &self.theory;
         // The invariant's parameters are not those of the step, even if they have the same names.
         let apart = invariant.parameters.iter();

@@ -6,7 +6,7 @@ use crate::formula::{Formula, Operator, Sort, SymbolId, Variable};
 pub(crate) struct Theory {
     pub(crate) symbols: Vec<Symbol>,
     pub(crate) facts: Vec<Fact>,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<ProofStep>,
 }
 
 #[derive(Debug)]
@@ -52,7 +52,7 @@ pub(crate) enum FactKind {
 }
 
 #[derive(Debug)]
-pub(crate) struct Step {
+pub(crate) struct ProofStep {
     pub(crate) name: String,
     /// What happens, with `{1}` for its first parameter.
     pub(crate) meaning: String,

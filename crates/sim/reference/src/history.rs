@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_mvcc::{Event, EventKind, KeyValue, Lease, LeaseId, Revision};
+use quorate_mvcc::{ChangeEvent, EventKind, KeyValue, Lease, LeaseId, Revision};
 
 #[derive(Clone, Debug, Default)]
 pub struct History {
@@ -28,14 +28,14 @@ pub struct State {
 pub struct Execution<'a> {
     pub(crate) history: &'a History,
     pub(crate) state: State,
-    pub(crate) events: Vec<Event>,
+    pub(crate) events: Vec<ChangeEvent>,
     pub(crate) leases: Vec<(LeaseId, Option<Lease>)>,
 }
 
 /// What a request changes.
 pub struct Effect {
     state: State,
-    pub events: Vec<Event>,
+    pub events: Vec<ChangeEvent>,
     leases: Vec<(LeaseId, Option<Lease>)>,
 }
 
@@ -57,7 +57,7 @@ impl History {
     pub fn commit(&mut self, effect: &Effect) -> State {
         let mut state = effect.state;
         state.index += 1;
-        for Event { kind, kv, prev_kv } in &effect.events {
+        for ChangeEvent { kind, kv, prev_kv } in &effect.events {
             let value = (*kind == EventKind::Put).then(|| kv.clone());
             state.revision = kv.mod_revision;
             state.key_count += u64::from(value.is_some());

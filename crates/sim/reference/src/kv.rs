@@ -5,10 +5,10 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use quorate_mvcc::{
-    CompactResponse, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
-    DeleteRangeResponse, Error, Event, EventKind, KeyValue, KvHash, LeaseId, PutRequest,
-    PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, Revision, SortOrder,
-    SortTarget, TxnRequest, TxnResponse,
+    ChangeEvent, CompactResponse, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
+    DeleteRangeResponse, Error, EventKind, KeyValue, KvHash, LeaseId, PutRequest, PutResponse,
+    RangeRequest, RangeResponse, RequestOp, ResponseOp, Revision, SortOrder, SortTarget,
+    TxnRequest, TxnResponse,
 };
 
 use crate::{Execution, History, require};
@@ -117,13 +117,13 @@ impl Execution<'_> {
             version: old.map_or(1, |old| old.version + 1),
             lease: old.filter(|_| put.ignore_lease).map_or(put.lease, |old| old.lease),
         };
-        self.events.push(Event { kind: EventKind::Put, kv, prev_kv: old.cloned() });
+        self.events.push(ChangeEvent { kind: EventKind::Put, kv, prev_kv: old.cloned() });
         Ok(PutResponse { revision, prev_kv: old.filter(|_| put.prev_kv).cloned() })
     }
 
     /// Adds a key of a backup, with the revisions and the version that it has there.
     pub fn restore(&mut self, kv: KeyValue) {
-        self.events.push(Event { kind: EventKind::Put, kv, prev_kv: None });
+        self.events.push(ChangeEvent { kind: EventKind::Put, kv, prev_kv: None });
     }
 
     pub fn delete_range(&mut self, delete: &DeleteRangeRequest) -> DeleteRangeResponse {
@@ -138,7 +138,7 @@ impl Execution<'_> {
     pub(crate) fn delete(&mut self, old: &KeyValue) {
         let mod_revision = Revision(self.state.revision.0 + 1);
         let kv = KeyValue { key: old.key.clone(), mod_revision, ..KeyValue::default() };
-        self.events.push(Event { kind: EventKind::Delete, kv, prev_kv: Some(old.clone()) });
+        self.events.push(ChangeEvent { kind: EventKind::Delete, kv, prev_kv: Some(old.clone()) });
     }
 
     pub fn compact(&mut self, at: Revision) -> Result<CompactResponse, Error> {

@@ -40,13 +40,13 @@
 //! # Example
 //!
 //! ```
-//! use quorate_spec::atomic::{Atomic, Group, Step};
+//! use quorate_spec::atomic::{Atomic, Group, AtomicStep};
 //!
 //! // Three servers, one term, logs of one entry.
 //! let model = Atomic::new(1, 1, &[Group::of(0b111)], &[]);
 //! let mut elected = 0;
 //! model.steps(&model.initial(), |step, after| {
-//!     assert!(matches!(step, Step::Elect { .. }), "only elections are possible at first");
+//!     assert!(matches!(step, AtomicStep::Elect { .. }), "only elections are possible at first");
 //!     elected += after.servers.iter().filter(|server| server.leads).count();
 //! });
 //! assert_eq!(elected, 6, "each server wins with the vote of either other one");

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use quorate_mvcc::{CompactRequest, Damage};
-use quorate_raft::{Event, Message, NodeId};
+use quorate_raft::{Message, NodeId, RaftEvent};
 
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{HaltReason, Output, PeerMessage, Timer};
@@ -28,7 +28,7 @@ pub(crate) enum Action {
     /// Appends an empty entry, so that there is a new index for a snapshot.
     AddEntry,
     /// Passes an event to Raft.
-    Step(Event),
+    Step(RaftEvent),
     /// Passes a fully fetched snapshot to Raft, which decides whether it replaces the log.
     Install(Message, StoredSnapshot),
     /// Reports an unreadable record of the store.

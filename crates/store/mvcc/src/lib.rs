@@ -103,7 +103,7 @@ pub use validate::{
     validate_put, validate_range, validate_txn,
 };
 pub use watch::{
-    CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchOptions, WatchRequest,
+    CancelReason, ChangeEvent, EventKind, StreamId, WatchId, WatchNews, WatchOptions, WatchRequest,
     WatchResponse, Watches,
 };
 pub use work_budget::Budget;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_raft::{
-    Body, Effect, Event, LogIndex, MembershipChange, Message, NodeId, Options, Raft, ReadId,
+    Body, Effect, LogIndex, MembershipChange, Message, NodeId, Options, Raft, RaftEvent, ReadId,
     Restored, Role, TimerKind,
 };
 
@@ -29,7 +29,7 @@ impl Member {
     }
 
     /// Handles one event, and carries out all its effects in order.
-    fn handle(&mut self, event: Event, (first, payloads): Payloads, network: &mut Network) {
+    fn handle(&mut self, event: RaftEvent, (first, payloads): Payloads, network: &mut Network) {
         let id = self.raft.id();
         let received: BTreeMap<u64, String> = (first..).zip(payloads).collect();
         self.raft.handle(event);
@@ -42,7 +42,7 @@ impl Member {
                         self.log.split_off(&index);
                         self.log.insert(index, received.get(&index).cloned().unwrap_or_default());
                     }
-                    self.raft.handle(Event::Persisted(write));
+                    self.raft.handle(RaftEvent::Persisted(write));
                 }
                 // A real driver waits for the write `after`, which is durable already here.
                 Effect::Send { message, after: _ } => {
@@ -71,12 +71,12 @@ impl Member {
 }
 
 /// One member handles an event, and messages are delivered until none is under way.
-fn run(members: &mut [Member], to: u64, event: Event, payloads: Payloads) {
+fn run(members: &mut [Member], to: u64, event: RaftEvent, payloads: Payloads) {
     let mut network = Network::new();
     members[to as usize - 1].handle(event, payloads, &mut network);
     while let Some((message, payloads)) = network.pop_front() {
         let to = message.to.0 as usize - 1;
-        members[to].handle(Event::Message(message), payloads, &mut network);
+        members[to].handle(RaftEvent::Message(message), payloads, &mut network);
     }
 }
 
@@ -84,15 +84,15 @@ fn main() {
     let mut members: Vec<Member> = (1..=3).map(Member::new).collect();
     println!("There is no leader. The election timer of n1 fires first.");
     for timer in [TimerKind::Election, TimerKind::Jitter] {
-        run(&mut members, 1, Event::Timer(timer), (0, Vec::new()));
+        run(&mut members, 1, RaftEvent::Timer(timer), (0, Vec::new()));
     }
     assert_eq!(members[0].raft.role(), Role::Leader);
     println!("n1 leads in term {}. Two commands are proposed to it.", members[0].raft.term());
     let commands = vec!["sky = blue".to_owned(), "sea = green".to_owned()];
     let sizes = commands.iter().map(|command| command.len() as u32).collect();
     let next = members[0].raft.log().last_index().next().0;
-    run(&mut members, 1, Event::Propose { sizes }, (next, commands));
+    run(&mut members, 1, RaftEvent::Propose { sizes }, (next, commands));
     assert!(members.iter().all(|member| member.raft.commit() == LogIndex(4)));
     println!("All three have applied them. A client reads from n3, which does not lead.");
-    run(&mut members, 3, Event::Read(ReadId(1)), (0, Vec::new()));
+    run(&mut members, 3, RaftEvent::Read(ReadId(1)), (0, Vec::new()));
 }

@@ -127,19 +127,19 @@ mod tests {
     }
 
     #[derive(Clone, Debug)]
-    enum Step {
+    enum ConfigurationEdit {
         Change(MembershipChange),
         Entries(u64),
         Truncate(u64),
         Compact(u64),
     }
 
-    fn any_step() -> impl Strategy<Value = Step> {
+    fn any_step() -> impl Strategy<Value = ConfigurationEdit> {
         prop_oneof![
-            3 => any_change().prop_map(Step::Change),
-            1 => (1u64..4).prop_map(Step::Entries),
-            1 => (0u64..5).prop_map(Step::Truncate),
-            1 => (0u64..5).prop_map(Step::Compact),
+            3 => any_change().prop_map(ConfigurationEdit::Change),
+            1 => (1u64..4).prop_map(ConfigurationEdit::Entries),
+            1 => (0u64..5).prop_map(ConfigurationEdit::Truncate),
+            1 => (0u64..5).prop_map(ConfigurationEdit::Compact),
         ]
     }
 
@@ -161,22 +161,22 @@ mod tests {
                 let last = naive.in_force.len() as u64 - 1;
                 let current = naive.in_force.last().unwrap().clone();
                 match step {
-                    Step::Change(change) => {
+                    ConfigurationEdit::Change(change) => {
                         let next = current.changed_by(&change);
                         let appended = membership.append(LogIndex(last + 1), change);
                         prop_assert_eq!(appended.is_ok(), next.is_ok());
                         naive.in_force.extend(next);
                     }
-                    Step::Entries(count) => {
+                    ConfigurationEdit::Entries(count) => {
                         naive.in_force.extend((0..count).map(|_| current.clone()));
                     }
-                    Step::Truncate(by) => {
+                    ConfigurationEdit::Truncate(by) => {
                         let keep = last.saturating_sub(by).max(naive.forgotten);
                         naive.in_force.truncate(keep as usize + 1);
                         let back = membership.truncate_after(LogIndex(keep));
                         prop_assert!(back || current == *naive.in_force.last().unwrap());
                     }
-                    Step::Compact(by) => {
+                    ConfigurationEdit::Compact(by) => {
                         naive.forgotten = (naive.forgotten + by).min(last);
                         membership.compact(LogIndex(naive.forgotten));
                     }

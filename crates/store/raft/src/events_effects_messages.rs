@@ -172,7 +172,7 @@ pub enum TimerKind {
 
 /// An event that a member handles.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Event {
+pub enum RaftEvent {
     /// A message arrived.
     Message(Message),
     /// A client proposes entries of these payload sizes, in this order. Either the next
@@ -193,8 +193,8 @@ pub enum Event {
     Persisted(IoId),
     /// A client asks for a linearizable read.
     Read(ReadId),
-    /// Like [`Event::Read`], when this member's clock says that less than a lease has passed since
-    /// `round` began ([`Effect::RoundBegun`]). Without a lease it is an [`Event::Read`].
+    /// Like [`RaftEvent::Read`], when this member's clock says that less than a lease has passed
+    /// since `round` began ([`Effect::RoundBegun`]). Without a lease it is a [`RaftEvent::Read`].
     LeaseRead {
         /// The request.
         id: ReadId,
@@ -233,7 +233,7 @@ pub enum Event {
 /// An action that the driver has to carry out.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Effect {
-    /// Write durably, in order, and answer with [`Event::Persisted`].
+    /// Write durably, in order, and answer with [`RaftEvent::Persisted`].
     Persist {
         /// Identifies the write.
         id: IoId,
@@ -269,7 +269,8 @@ pub enum Effect {
         /// The request.
         id: ReadId,
     },
-    /// This member appended nothing of the last [`Event::Propose`] or [`Event::ProposeChange`].
+    /// This member appended nothing of the last [`RaftEvent::Propose`] or
+    /// [`RaftEvent::ProposeChange`].
     ProposalDropped(DropReason),
     /// Start a timer for its full time from now on, or restart it.
     SetTimer(TimerKind),
@@ -278,7 +279,7 @@ pub enum Effect {
     RoundBegun(Round),
     /// A quorum has confirmed this round: no other member can lead until an election timeout after
     /// the round *began*, less the drift between clocks. The one exception is a successor that this
-    /// leader asks to stand; from then on an [`Event::LeaseRead`] does not use the lease.
+    /// leader asks to stand; from then on a [`RaftEvent::LeaseRead`] does not use the lease.
     RoundConfirmed(Round),
 }
 

@@ -26,7 +26,7 @@ pub struct Options {
     /// leader.
     pub priority: u32,
     /// Leaders may answer reads without a round of heartbeats while their lease holds
-    /// ([`Event::LeaseRead`](crate::Event::LeaseRead)). Set alike at all members.
+    /// ([`RaftEvent::LeaseRead`](crate::RaftEvent::LeaseRead)). Set alike at all members.
     pub lease_reads: bool,
 }
 

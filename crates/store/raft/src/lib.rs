@@ -1,6 +1,6 @@
 //! Raft consensus as a deterministic state machine.
 //!
-//! [`Raft`] takes an [`Event`] with [`Raft::handle`] and hands out [`Effect`]s with
+//! [`Raft`] takes a [`RaftEvent`] with [`Raft::handle`] and hands out [`Effect`]s with
 //! [`Raft::poll`], which its driver carries out: write to disk, send, arm a timer, apply.
 //! [`Raft::view`] is the one projection of its state that invariants, model checkers and traces
 //! read.
@@ -11,22 +11,24 @@
 //! checkers explore the code that runs in production.
 //!
 //! ```
-//! use quorate_raft::{Effect, Event, MembershipChange, NodeId, Options, Raft, Restored, TimerKind};
+//! use quorate_raft::{
+//!     Effect, MembershipChange, NodeId, Options, Raft, RaftEvent, Restored, TimerKind,
+//! };
 //!
 //! // A group of one needs no other votes.
 //! let founding = MembershipChange::found([NodeId(1)]);
 //! let mut raft = Raft::new(Restored::founder(NodeId(1), founding, 0, Options::default()))?;
 //! let mut applied = Vec::new();
 //! for event in [
-//!     Event::Timer(TimerKind::Election),
-//!     Event::Timer(TimerKind::Jitter),
-//!     Event::Propose { sizes: 100.into() },
+//!     RaftEvent::Timer(TimerKind::Election),
+//!     RaftEvent::Timer(TimerKind::Jitter),
+//!     RaftEvent::Propose { sizes: 100.into() },
 //! ] {
 //!     raft.handle(event);
 //!     while let Some(effect) = raft.poll() {
 //!         match effect {
 //!             // A real driver writes, and reports it later.
-//!             Effect::Persist { id, .. } => raft.handle(Event::Persisted(id)),
+//!             Effect::Persist { id, .. } => raft.handle(RaftEvent::Persisted(id)),
 //!             Effect::Commit(range) => applied.extend(range.first.0..=range.last.0),
 //!             _ => {}
 //!         }
@@ -51,7 +53,7 @@
 //! The core sets three timers, and the driver reports when they fire ([`TimerKind`]). Safety never
 //! depends on them, with one exception that has to be switched on ([`Options::lease_reads`]): a
 //! leader may answer a read without a round of heartbeats while its lease holds
-//! ([`Event::LeaseRead`]). Leases require that every member's clock measures
+//! ([`RaftEvent::LeaseRead`]). Leases require that every member's clock measures
 //! [`TimerKind::Election`] within a bound that the driver states. If no clock is wrong by more than
 //! a share ρ, a lease for an election timeout T lasts for `T · (1 - ρ) / (1 + ρ)` from
 //! [`Effect::RoundBegun`] on.
@@ -62,17 +64,17 @@
 //!    entries that the log has when the effect is handed out; a later message of the batch may have
 //!    replaced the entries of an earlier one. If an event of the batch resets a timer, the core
 //!    ignores a later event of the batch which says that this timer fired. Drain [`Raft::poll`]
-//!    before an [`Event::Compact`]: effects that wait may need the entries that it removes.
-//! 2. Carry out [`Effect::Persist`] in the order given, and report each with [`Event::Persisted`]
-//!    once it is durable. The driver may write several of them together (group commit). A crash may
-//!    leave only a prefix of the writes: within one write the snapshot comes first, then the
-//!    entries in order, then the hard state.
+//!    before a [`RaftEvent::Compact`]: effects that wait may need the entries that it removes.
+//! 2. Carry out [`Effect::Persist`] in the order given, and report each with
+//!    [`RaftEvent::Persisted`] once it is durable. The driver may write several of them together
+//!    (group commit). A crash may leave only a prefix of the writes: within one write the snapshot
+//!    comes first, then the entries in order, then the hard state.
 //! 3. Hold an [`Effect::Send`] back until the write that its `after` names is durable. A message
 //!    whose write is lost in a crash is never sent.
 //! 4. Messages may be lost, duplicated, delayed and reordered, but never forged or changed. Deliver
 //!    a message with entries or a snapshot together with their payloads.
-//! 5. Report whether a snapshot arrived ([`Event::SnapshotReport`]), and report a failure if the
-//!    transfer takes too long: until the report the leader sends nothing else to that follower.
+//! 5. Report whether a snapshot arrived ([`RaftEvent::SnapshotReport`]), and report a failure if
+//!    the transfer takes too long: until the report the leader sends nothing else to that follower.
 //! 6. A timer that is set again does not fire for the earlier time any more, not even if it has
 //!    fired and its event has not been handled yet: leases rest on that.
 //! 7. Give a member that lost its disk a new id ([`NodeId`]). Under its old id the leader brings it
@@ -116,7 +118,7 @@ pub use configuration::{
 };
 pub use configuration_history::Membership;
 pub use events_effects_messages::{
-    AppendOutcome, Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind,
+    AppendOutcome, Body, DropReason, Effect, EntryMeta, EntryRange, Message, RaftEvent, TimerKind,
 };
 pub use initial_state::{InvalidState, Options, Restored};
 pub use inspection_view::{ProtocolView, Role};

@@ -274,17 +274,19 @@ mod tests {
     }
 
     #[derive(Clone, Debug)]
-    enum Step {
+    enum LogOperation {
         Append { advance: u64, size: u32 },
         Truncate { keep_percent: u64 },
         Compact { percent: u64 },
     }
 
-    fn steps() -> impl Strategy<Value = Vec<Step>> {
-        let append = (0u64..3, 0u32..50)
-            .prop_map(|(advance, size)| Step::Append { advance: advance.saturating_sub(1), size });
-        let truncate = (0u64..101).prop_map(|keep_percent| Step::Truncate { keep_percent });
-        let compact = (0u64..101).prop_map(|percent| Step::Compact { percent });
+    fn steps() -> impl Strategy<Value = Vec<LogOperation>> {
+        let append = (0u64..3, 0u32..50).prop_map(|(advance, size)| LogOperation::Append {
+            advance: advance.saturating_sub(1),
+            size,
+        });
+        let truncate = (0u64..101).prop_map(|keep_percent| LogOperation::Truncate { keep_percent });
+        let compact = (0u64..101).prop_map(|percent| LogOperation::Compact { percent });
         prop::collection::vec(prop_oneof![8 => append, 1 => truncate, 1 => compact], 0..60)
     }
 
@@ -300,17 +302,17 @@ mod tests {
             for step in steps {
                 let present = naive.entries.len() as u64 - naive.base;
                 match step {
-                    Step::Append { advance, size } => {
+                    LogOperation::Append { advance, size } => {
                         let entry = EntryMeta { term: Term(log.last_term().0.max(1) + advance), size };
                         log.append(entry);
                         naive.entries.push(entry);
                     }
-                    Step::Truncate { keep_percent } => {
+                    LogOperation::Truncate { keep_percent } => {
                         let keep = naive.base + present * keep_percent / 100;
                         log.truncate_after(LogIndex(keep));
                         naive.entries.truncate(keep as usize);
                     }
-                    Step::Compact { percent } => {
+                    LogOperation::Compact { percent } => {
                         naive.base += present * percent / 100;
                         log.compact(LogIndex(naive.base));
                     }

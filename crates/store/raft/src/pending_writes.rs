@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[derive(Clone, Copy, Debug)]
-    enum Step {
+    enum WriteOperation {
         Append { count: u64 },
         Truncate { by: u64 },
         EnterTerm,
@@ -210,15 +210,15 @@ mod tests {
         TakeBack,
     }
 
-    fn any_step() -> impl Strategy<Value = Step> {
+    fn any_step() -> impl Strategy<Value = WriteOperation> {
         prop_oneof![
-            3 => (1u64..4).prop_map(|count| Step::Append { count }),
-            2 => (1u64..5).prop_map(|by| Step::Truncate { by }),
-            1 => Just(Step::EnterTerm),
-            1 => Just(Step::Vote),
-            5 => Just(Step::IssuedWrite),
-            3 => (1usize..3).prop_map(|writes| Step::Done { writes }),
-            1 => Just(Step::TakeBack),
+            3 => (1u64..4).prop_map(|count| WriteOperation::Append { count }),
+            2 => (1u64..5).prop_map(|by| WriteOperation::Truncate { by }),
+            1 => Just(WriteOperation::EnterTerm),
+            1 => Just(WriteOperation::Vote),
+            5 => Just(WriteOperation::IssuedWrite),
+            3 => (1usize..3).prop_map(|writes| WriteOperation::Done { writes }),
+            1 => Just(WriteOperation::TakeBack),
         ]
     }
 
@@ -236,36 +236,36 @@ mod tests {
             naive.disks.push((none, naive.hard_state, naive.log.clone()));
             for step in steps {
                 match step {
-                    Step::Append { count } => {
+                    WriteOperation::Append { count } => {
                         naive.log.extend(naive.next_name..naive.next_name + count);
                         naive.next_name += count;
                     }
-                    Step::Truncate { by } => {
+                    WriteOperation::Truncate { by } => {
                         let keep = naive.log.len().saturating_sub(by as usize);
                         naive.log.truncate(keep);
                         io.truncated_after(LogIndex(keep as u64));
                     }
-                    Step::EnterTerm => {
+                    WriteOperation::EnterTerm => {
                         naive.hard_state.term = naive.hard_state.term.next();
                         naive.hard_state.vote = None;
                     }
-                    Step::Vote => naive.hard_state.vote = Some(NodeId(1)),
-                    Step::IssuedWrite => {
+                    WriteOperation::Vote => naive.hard_state.vote = Some(NodeId(1)),
+                    WriteOperation::IssuedWrite => {
                         let id = io.issue(naive.hard_state, LogIndex(naive.log.len() as u64));
                         naive.disks.push((id, naive.hard_state, naive.log.clone()));
                     }
-                    Step::Done { writes } => {
+                    WriteOperation::Done { writes } => {
                         let done = (naive.done + writes).min(naive.disks.len() - 1);
                         if done > naive.done {
                             prop_assert!(io.persisted(naive.disks[done].0));
                         }
                         naive.done = done;
                     }
-                    Step::TakeBack if naive.disks.len() > naive.done + 1 => {
+                    WriteOperation::TakeBack if naive.disks.len() > naive.done + 1 => {
                         let (id, ..) = naive.disks.pop().expect("there is one");
                         io.take_back(id);
                     }
-                    Step::TakeBack => {}
+                    WriteOperation::TakeBack => {}
                 }
                 let (_, hard_state, on_disk) = &naive.disks[naive.done];
                 prop_assert_eq!(io.hard_state(), *hard_state);

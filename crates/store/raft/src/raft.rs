@@ -4,7 +4,7 @@ use crate::configuration::{Configuration, Snapshot};
 use crate::configuration_history::Membership;
 use crate::effect_queue::{EffectQueue, Write};
 use crate::events_effects_messages::{
-    Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind,
+    Body, DropReason, Effect, EntryMeta, EntryRange, Message, RaftEvent, TimerKind,
 };
 use crate::initial_state::{InvalidState, Options, Restored};
 use crate::inspection_view::{ProtocolView, Role};
@@ -141,29 +141,31 @@ impl Raft {
     /// contract: it delivers a message for another member, completes a write that was never issued,
     /// reports a snapshot of entries that were not handed out to be applied, or compacts while
     /// effects wait.
-    pub fn handle(&mut self, event: Event) {
+    pub fn handle(&mut self, event: RaftEvent) {
         match event {
             // The timer fired before the driver learned that it is reset. A follower that has just
             // heard its leader would conclude that nobody leads, and could vote while that leader's
             // lease still holds.
-            Event::Timer(timer) if self.outbox.sets_timer(timer) => {}
-            Event::Message(message) => self.handle_message(message),
-            Event::Propose { sizes } => self.handle_propose(&sizes),
-            Event::ProposeChange { change, size } => self.handle_propose_change(change, size),
-            Event::Persisted(id) => {
+            RaftEvent::Timer(timer) if self.outbox.sets_timer(timer) => {}
+            RaftEvent::Message(message) => self.handle_message(message),
+            RaftEvent::Propose { sizes } => self.handle_propose(&sizes),
+            RaftEvent::ProposeChange { change, size } => self.handle_propose_change(change, size),
+            RaftEvent::Persisted(id) => {
                 if self.io.persisted(id) {
                     self.handle_durable();
                 }
             }
-            Event::Read(id) => self.handle_read(id),
-            Event::LeaseRead { id, round } => self.handle_lease_read(id, round),
-            Event::Timer(TimerKind::Election) => self.handle_election_timeout(),
-            Event::Timer(TimerKind::Jitter) => self.handle_jitter(),
-            Event::Timer(TimerKind::Heartbeat) => self.handle_heartbeat_timeout(),
-            Event::Transfer { to } => self.handle_transfer(to),
-            Event::Unreachable(peer) => self.handle_unreachable(peer),
-            Event::SnapshotReport { to, delivered } => self.handle_snapshot_report(to, delivered),
-            Event::Compact { snapshot, through } => {
+            RaftEvent::Read(id) => self.handle_read(id),
+            RaftEvent::LeaseRead { id, round } => self.handle_lease_read(id, round),
+            RaftEvent::Timer(TimerKind::Election) => self.handle_election_timeout(),
+            RaftEvent::Timer(TimerKind::Jitter) => self.handle_jitter(),
+            RaftEvent::Timer(TimerKind::Heartbeat) => self.handle_heartbeat_timeout(),
+            RaftEvent::Transfer { to } => self.handle_transfer(to),
+            RaftEvent::Unreachable(peer) => self.handle_unreachable(peer),
+            RaftEvent::SnapshotReport { to, delivered } => {
+                self.handle_snapshot_report(to, delivered)
+            }
+            RaftEvent::Compact { snapshot, through } => {
                 assert!(
                     !self.handled && self.outbox.is_empty(),
                     "effects that wait may need the entries that a compaction removes"

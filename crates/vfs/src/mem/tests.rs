@@ -185,20 +185,20 @@ fn preallocated_space_costs_no_memory() {
 }
 
 #[derive(Debug, Clone)]
-enum Step {
+enum MemFileStep {
     Write { offset: u64, byte: u8, len: usize },
     SetLen(u64),
     Sync,
     PowerLoss,
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = MemFileStep> {
     prop_oneof![
         4 => (0..3000_u64, 1..=255_u8, 1..1500_usize)
-            .prop_map(|(offset, byte, len)| Step::Write { offset, byte, len }),
-        1 => (0..4000_u64).prop_map(Step::SetLen),
-        2 => Just(Step::Sync),
-        1 => Just(Step::PowerLoss),
+            .prop_map(|(offset, byte, len)| MemFileStep::Write { offset, byte, len }),
+        1 => (0..4000_u64).prop_map(MemFileStep::SetLen),
+        2 => Just(MemFileStep::Sync),
+        1 => Just(MemFileStep::PowerLoss),
     ]
 }
 
@@ -214,7 +214,7 @@ proptest! {
         let (mut seen, mut durable) = (Vec::new(), Vec::new());
         for step in steps {
             match step {
-                Step::Write { offset, byte, len } => {
+                MemFileStep::Write { offset, byte, len } => {
                     disk.write(&path("f"), offset, &vec![byte; len]).expect("free space");
                     let end = offset as usize + len;
                     if seen.len() < end {
@@ -222,16 +222,16 @@ proptest! {
                     }
                     seen[offset as usize..end].fill(byte);
                 }
-                Step::SetLen(len) => {
+                MemFileStep::SetLen(len) => {
                     disk.set_len(&path("f"), len).expect("the file is there");
                     seen.resize(len as usize, 0);
                 }
-                Step::Sync => {
+                MemFileStep::Sync => {
                     disk.sync(&path("f")).expect("the file is there");
                     durable.clone_from(&seen);
                     prop_assert!(disk.is_clean());
                 }
-                Step::PowerLoss => {
+                MemFileStep::PowerLoss => {
                     disk.power_loss(|_| false);
                     seen.clone_from(&durable);
                 }

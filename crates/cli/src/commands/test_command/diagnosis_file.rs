@@ -23,7 +23,7 @@ pub(super) struct Diagnosis {
     file: Option<String>,
     assertion: Option<Anchor>,
     pub(super) causes: Vec<Cause>,
-    step: Option<Step>,
+    step: Option<LateLine>,
     /// All tests of its program, by which a new name is told from another test. Only a campaign
     /// knows them.
     #[serde(default)]
@@ -35,7 +35,7 @@ pub(super) struct Diagnosis {
 
 /// The line that was late.
 #[derive(Debug, Serialize, Deserialize)]
-struct Step {
+struct LateLine {
     function: Option<String>,
     file: String,
     line: Option<u32>,
@@ -60,7 +60,7 @@ impl Diagnosis {
             file: assertion.and_then(|it| it.place).map(|(file, _)| file.to_owned()),
             assertion: anchor,
             causes: explanation.causes.clone(),
-            step: step.map(|it| Step { function: it.function, file: it.path, line: it.line }),
+            step: step.map(|it| LateLine { function: it.function, file: it.path, line: it.line }),
             known_tests: BTreeSet::new(),
             new_name: None,
         }

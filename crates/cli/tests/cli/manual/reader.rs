@@ -10,7 +10,7 @@ use quorate_base::user_text::shell_path;
 use quorate_testing::need_programs;
 
 use super::excerpt;
-use super::steps::{self, Step};
+use super::steps::{self, ReaderAction};
 use crate::prerequisites::need_ptrace;
 use crate::terminal::Terminal;
 
@@ -23,7 +23,7 @@ pub(super) fn follow(page: &Path) -> Result<(), String> {
     let begun = Instant::now();
     let mut reader = Reader { page, terminal: Terminal::open(), last_output: String::new() };
     for (line, step) in steps {
-        if let Step::Needs(tools) = &step
+        if let ReaderAction::Needs(tools) = &step
             && need_programs(&Vec::from_iter(tools.split(' '))).is_err()
         {
             break;
@@ -37,16 +37,17 @@ pub(super) fn follow(page: &Path) -> Result<(), String> {
 /// Writes each fixed example of a page into a folder of its name, and runs none of the commands.
 pub(super) fn export_fixed_examples(page: &Path, to: &Path) -> Result<(), String> {
     let steps = steps::read(page)?;
-    let Some(last) = steps.iter().rposition(|(_, step)| matches!(step, Step::Fixed(_))) else {
+    let Some(last) = steps.iter().rposition(|(_, step)| matches!(step, ReaderAction::Fixed(_)))
+    else {
         return Ok(());
     };
     let mut reader = Reader { page, terminal: Terminal::open(), last_output: String::new() };
     for (_, step) in steps.into_iter().take(last + 1) {
         match step {
-            Step::Fixed(name) => {
+            ReaderAction::Fixed(name) => {
                 reader.terminal.run(&format!("cp -R . {}", shell_path(to.join(name))), 0)?;
             }
-            Step::Run { .. } | Step::Output(_) | Step::Excerpt { .. } => {}
+            ReaderAction::Run { .. } | ReaderAction::Output(_) | ReaderAction::Excerpt { .. } => {}
             edit => reader.take(edit)?,
         }
     }
@@ -60,34 +61,34 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn take(&mut self, step: Step) -> Result<(), String> {
+    fn take(&mut self, step: ReaderAction) -> Result<(), String> {
         match step {
-            Step::Needs(_) | Step::Fixed(_) => {}
-            Step::FilesOf(other) => {
+            ReaderAction::Needs(_) | ReaderAction::Fixed(_) => {}
+            ReaderAction::FilesOf(other) => {
                 for (_, step) in steps::read(&self.page.with_file_name(other))? {
-                    if let Step::Save { file, text } = step {
+                    if let ReaderAction::Save { file, text } = step {
                         self.save(&file, &text);
                     }
                 }
             }
-            Step::Save { file, text } => self.save(&file, &text),
-            Step::Append { file, text } => {
+            ReaderAction::Save { file, text } => self.save(&file, &text),
+            ReaderAction::Append { file, text } => {
                 let old = self.read(&file)?;
                 self.save(&file, &(old + &text));
             }
-            Step::Patch { file, diff } => {
+            ReaderAction::Patch { file, diff } => {
                 let old = self.read(&file)?;
                 self.save(&file, &patched(old, &diff)?);
             }
-            Step::Run { commands, exit_code, is_hidden } => {
+            ReaderAction::Run { commands, exit_code, is_hidden } => {
                 let output = self.terminal.run(&commands, exit_code)?;
                 println!("$ {}\n{output}", commands.trim_end());
                 if !is_hidden {
                     self.last_output = output;
                 }
             }
-            Step::Output(shown) => excerpt::check_output(&self.last_output, &shown)?,
-            Step::Excerpt { file, text } => excerpt::check_file(&self.read(&file)?, &text)?,
+            ReaderAction::Output(shown) => excerpt::check_output(&self.last_output, &shown)?,
+            ReaderAction::Excerpt { file, text } => excerpt::check_file(&self.read(&file)?, &text)?,
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use quorate_testing::markdown::{Part, file_name, parts};
 
 /// One thing that a reader does, or sees.
-pub(super) enum Step {
+pub(super) enum ReaderAction {
     /// The page needs these programs.
     Needs(String),
     /// The page builds on the files of this other page.
@@ -39,7 +39,7 @@ pub(super) enum Step {
 }
 
 /// The steps of a page, each with the number of its first line.
-pub(super) fn read(page: &Path) -> Result<Vec<(usize, Step)>, String> {
+pub(super) fn read(page: &Path) -> Result<Vec<(usize, ReaderAction)>, String> {
     let text = fs::read_to_string(page).map_err(|error| format!("{}: {error}", page.display()))?;
     let mut steps = Vec::new();
     let mut for_next_block = None;
@@ -67,12 +67,12 @@ fn directive(line: &str) -> Option<(&str, &str)> {
 }
 
 /// The step of a directive that needs no block.
-fn of_directive((verb, rest): (&str, &str)) -> Option<Step> {
+fn of_directive((verb, rest): (&str, &str)) -> Option<ReaderAction> {
     match verb {
-        "needs" => Some(Step::Needs(rest.into())),
-        "files" => Some(Step::FilesOf(rest.strip_prefix("of ")?.into())),
-        "fixed" => Some(Step::Fixed(rest.into())),
-        "run" => Some(Step::Run { commands: rest.into(), exit_code: 0, is_hidden: true }),
+        "needs" => Some(ReaderAction::Needs(rest.into())),
+        "files" => Some(ReaderAction::FilesOf(rest.strip_prefix("of ")?.into())),
+        "fixed" => Some(ReaderAction::Fixed(rest.into())),
+        "run" => Some(ReaderAction::Run { commands: rest.into(), exit_code: 0, is_hidden: true }),
         _ => None,
     }
 }
@@ -81,22 +81,22 @@ fn of_block(
     directive: Option<(&str, &str)>,
     language: &str,
     text: String,
-) -> Result<Option<Step>, String> {
+) -> Result<Option<ReaderAction>, String> {
     let step = match directive {
         Some(("skip,", _reason)) => return Ok(None),
-        Some(("save", file)) => Step::Save { file: file.into(), text },
-        Some(("append", file)) => Step::Append { file: file.into(), text },
-        Some(("excerpt", file)) => Step::Excerpt { file: file.into(), text },
+        Some(("save", file)) => ReaderAction::Save { file: file.into(), text },
+        Some(("append", file)) => ReaderAction::Append { file: file.into(), text },
+        Some(("excerpt", file)) => ReaderAction::Excerpt { file: file.into(), text },
         Some(("exit", code)) => {
             let exit_code = code.parse().map_err(|_| format!("'{code}' is no exit code"))?;
-            Step::Run { commands: text, exit_code, is_hidden: false }
+            ReaderAction::Run { commands: text, exit_code, is_hidden: false }
         }
         Some((verb, _)) => return Err(format!("'{verb}' is no directive")),
         None => match (language, file_name(&text)) {
-            ("diff", Some(file)) => Step::Patch { file, diff: text },
-            (_, Some(file)) => Step::Save { file, text },
-            ("sh", None) => Step::Run { commands: text, exit_code: 0, is_hidden: false },
-            ("text", None) => Step::Output(text),
+            ("diff", Some(file)) => ReaderAction::Patch { file, diff: text },
+            (_, Some(file)) => ReaderAction::Save { file, text },
+            ("sh", None) => ReaderAction::Run { commands: text, exit_code: 0, is_hidden: false },
+            ("text", None) => ReaderAction::Output(text),
             _ => return Err("nothing tests this block; see CONTRIBUTING.md".into()),
         },
     };

@@ -4,7 +4,7 @@
 //! fault is over or its link is healed, and then meets the faults of that time. So does a disk's
 //! batch, under the kind [`Fault::DISK_BATCH`].
 
-use super::{Envelope, Event, WorldState};
+use super::{Envelope, QueuedEvent, WorldState};
 use crate::fault::Fault;
 use crate::fault_and_event_counters::Count;
 use crate::ids::NodeId;
@@ -34,7 +34,7 @@ impl<M: Clone> WorldState<M> {
     /// Lets all held messages arrive now. A fault that still applies to one takes it again.
     pub(crate) fn release_held(&mut self) {
         for envelope in self.intercepts.iter_mut().flat_map(|intercept| intercept.held.drain(..)) {
-            self.queue.push(self.now, Event::Message(envelope));
+            self.queue.push(self.now, QueuedEvent::Message(envelope));
         }
     }
 

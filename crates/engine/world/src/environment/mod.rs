@@ -50,7 +50,7 @@ pub(crate) struct Envelope<M> {
 
 /// An entry of the event queue.
 #[derive(Clone, Debug)]
-pub(crate) enum Event<M> {
+pub(crate) enum QueuedEvent<M> {
     Message(Envelope<M>),
     Timer {
         node: NodeId,
@@ -163,7 +163,7 @@ pub(crate) struct WorldState<M> {
     network: NetworkConfig,
     pub(crate) disk_config: DiskConfig,
     pub(crate) now: WorldTime,
-    pub(crate) queue: EventQueue<Event<M>>,
+    pub(crate) queue: EventQueue<QueuedEvent<M>>,
     pub(crate) processes: Vec<Process<M>>,
     links: Vec<Link>,
     /// The sum of all noise that is active.
@@ -282,7 +282,7 @@ impl<M: Clone> WorldState<M> {
             if let Some(delay) = delay {
                 let message = message.clone();
                 let envelope = Envelope { from, to, number, copy, incarnation, message };
-                self.queue.push(base.saturating_add(delay), Event::Message(envelope));
+                self.queue.push(base.saturating_add(delay), QueuedEvent::Message(envelope));
             }
         }
         let mut arrives = base.saturating_add(delay);
@@ -293,7 +293,7 @@ impl<M: Clone> WorldState<M> {
         }
         let envelope =
             Envelope { from, to, number, copy: MessageCopy::Original, incarnation, message };
-        self.queue.push(arrives, Event::Message(envelope));
+        self.queue.push(arrives, QueuedEvent::Message(envelope));
     }
 
     /// Whether a message that arrives is dropped, because its receiver is down or its link blocked.
@@ -355,7 +355,7 @@ impl<M: Clone> WorldState<M> {
     }
 
     pub(crate) fn queue_timer(&mut self, node: NodeId, wakeup: TimerWakeup) {
-        self.queue.push(wakeup.at, Event::Timer { node, entry: wakeup.entry });
+        self.queue.push(wakeup.at, QueuedEvent::Timer { node, entry: wakeup.entry });
     }
 
     /// Sets a clock's rate to its own drift and that of the active faults.
@@ -402,7 +402,7 @@ impl<M: Clone> WorldState<M> {
         let factor = process.disk_factor();
         let disk = process.disk.as_mut().expect("only a disk that exists is started");
         if let Some((done, epoch)) = disk.start(lane, &self.disk_config, now, factor) {
-            self.queue.push(done, Event::Disk { node, lane, epoch });
+            self.queue.push(done, QueuedEvent::Disk { node, lane, epoch });
             if factor > 1 {
                 let is_it =
                     |fault: &Fault| matches!(fault, Fault::SlowDisk { node: n, .. } if *n == node);

@@ -6,7 +6,7 @@
 //! swapped in the fault. So a schedule can say 'cut the power of the next node that has appended
 //! and not synced' before it is known which node that will be.
 
-use super::{Event, WorldState};
+use super::{QueuedEvent, WorldState};
 use crate::fault_and_event_counters::Count;
 use crate::ids::NodeId;
 
@@ -51,7 +51,7 @@ impl<M: Clone> WorldState<M> {
                 fault.exchange(*named, node);
             }
             self.counters.one(Count::FaultTriggered);
-            self.queue.push(self.now, Event::FaultBegins(due.fault));
+            self.queue.push(self.now, QueuedEvent::FaultBegins(due.fault));
         }
     }
 }

@@ -6,7 +6,7 @@
 use super::{Stop, World};
 use crate::clock::DriftPpm;
 use crate::disk::{Lane, NodeDisk};
-use crate::environment::Event;
+use crate::environment::QueuedEvent;
 use crate::fault::{Exposed, Fault, FileKind};
 use crate::fault_and_event_counters::Count;
 use crate::fault_log::Origin;
@@ -387,7 +387,7 @@ impl<S: System> World<S> {
         self.state.processes[node.index()].refused = false;
         self.state.counters.one(Count::MachineReplaced);
         let ready = self.state.now.saturating_add(takes);
-        self.state.queue.push(ready, Event::Replaced { node });
+        self.state.queue.push(ready, QueuedEvent::Replaced { node });
         let step = self.begin_step(node, Cause::Replaced, 0)?;
         self.end_step(step)
     }

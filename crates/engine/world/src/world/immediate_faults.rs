@@ -2,7 +2,7 @@
 //! faults.
 
 use super::{Stop, World};
-use crate::environment::Event;
+use crate::environment::QueuedEvent;
 use crate::fault::{Fault, ScheduledFault};
 use crate::fault_and_event_counters::Count;
 use crate::fault_log::Origin;
@@ -49,7 +49,7 @@ impl<S: System> World<S> {
     pub fn resume_disk(&mut self, node: NodeId) {
         let held = self.state.processes[node.index()].hung_disk.take();
         for (lane, epoch) in held.unwrap_or_default() {
-            self.state.queue.push(self.state.now, Event::Disk { node, lane, epoch });
+            self.state.queue.push(self.state.now, QueuedEvent::Disk { node, lane, epoch });
         }
     }
 

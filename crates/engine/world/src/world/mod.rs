@@ -13,7 +13,7 @@ use std::fmt;
 use serde_json::Value;
 
 use crate::disk::Completion;
-use crate::environment::{Envelope, Event, FaultEntry, PendingInput, WorldState};
+use crate::environment::{Envelope, FaultEntry, PendingInput, QueuedEvent, WorldState};
 use crate::fault::{Fault, FaultError, ScheduledFault};
 use crate::fault_and_event_counters::{Count, Counters};
 use crate::fault_log::InjectedFault;
@@ -87,7 +87,7 @@ impl<S: System> World<S> {
         config.check()?;
         let mut state = WorldState::new(config);
         for index in 0..config.nodes.len() {
-            state.queue.push(WorldTime::ZERO, Event::Wake { node: NodeId(index as u32) });
+            state.queue.push(WorldTime::ZERO, QueuedEvent::Wake { node: NodeId(index as u32) });
         }
         Ok(World {
             system,
@@ -128,7 +128,7 @@ impl<S: System> World<S> {
         let has_disk: Vec<bool> = self.state.processes.iter().map(|p| p.disk.is_some()).collect();
         fault.check(self.state.now, &has_disk)?;
         let index = u32::try_from(self.state.faults.len()).expect("fewer than 2^32 faults");
-        self.state.queue.push(fault.at, Event::FaultBegins(index));
+        self.state.queue.push(fault.at, QueuedEvent::FaultBegins(index));
         self.state.faults.push(FaultEntry {
             scheduled: fault,
             active: false,
@@ -252,9 +252,9 @@ impl<S: System> World<S> {
         trace::to_lines(&self.take_events())
     }
 
-    fn dispatch(&mut self, event: Event<S::Message>) -> Result<(), Stop<S::Violation>> {
+    fn dispatch(&mut self, event: QueuedEvent<S::Message>) -> Result<(), Stop<S::Violation>> {
         match event {
-            Event::Message(envelope) => {
+            QueuedEvent::Message(envelope) => {
                 if self.state.drops(&envelope) {
                     return Ok(());
                 }
@@ -272,7 +272,7 @@ impl<S: System> World<S> {
                     false => self.offer(envelope.to, PendingInput::Message(envelope)),
                 }
             }
-            Event::Timer { node, entry } => {
+            QueuedEvent::Timer { node, entry } => {
                 let now = self.state.now;
                 let process = &mut self.state.processes[node.index()];
                 match process.timers.check(entry, &process.clock, now) {
@@ -284,7 +284,7 @@ impl<S: System> World<S> {
                     TimerStatus::Stale => Ok(()),
                 }
             }
-            Event::Disk { node, lane, epoch } => {
+            QueuedEvent::Disk { node, lane, epoch } => {
                 let is_current = self.state.disk(node).is_current(epoch);
                 if is_current && let Some(held) = &mut self.state.processes[node.index()].hung_disk
                 {
@@ -292,7 +292,7 @@ impl<S: System> World<S> {
                     return Ok(());
                 }
                 if is_current && let Some(until) = self.state.batch_held_until(node) {
-                    self.state.queue.push(until, Event::Disk { node, lane, epoch });
+                    self.state.queue.push(until, QueuedEvent::Disk { node, lane, epoch });
                     return Ok(());
                 }
                 let may_misdirect = is_current && !self.state.without_effect.is_empty();
@@ -312,20 +312,20 @@ impl<S: System> World<S> {
                 }
                 self.offer(node, PendingInput::Disk { token, result })
             }
-            Event::Wake { node } => self.wake(node),
-            Event::FaultBegins(index) if self.state.waits_for_moment(index) => Ok(()),
-            Event::FaultBegins(index) => self.begin_fault(index),
-            Event::FaultEnds(index) => {
+            QueuedEvent::Wake { node } => self.wake(node),
+            QueuedEvent::FaultBegins(index) if self.state.waits_for_moment(index) => Ok(()),
+            QueuedEvent::FaultBegins(index) => self.begin_fault(index),
+            QueuedEvent::FaultEnds(index) => {
                 self.end_fault(index);
                 Ok(())
             }
-            Event::Restart { node } => {
+            QueuedEvent::Restart { node } => {
                 self.state.processes[node.index()].awaits_restart = false;
                 self.wake_now(node);
                 Ok(())
             }
-            Event::Replace { node, takes } => self.replace(node, takes),
-            Event::Replaced { node } => {
+            QueuedEvent::Replace { node, takes } => self.replace(node, takes),
+            QueuedEvent::Replaced { node } => {
                 self.state.processes[node.index()].between_machines = false;
                 self.wake_now(node);
                 Ok(())
@@ -344,7 +344,7 @@ impl<S: System> World<S> {
         }
         let process = &mut self.state.processes[node.index()];
         if process.waiting.is_empty() && process.busy_until > self.state.now {
-            self.state.queue.push(process.busy_until, Event::Wake { node });
+            self.state.queue.push(process.busy_until, QueuedEvent::Wake { node });
         }
         process.waiting.push_back(pending);
         self.state
@@ -363,13 +363,13 @@ impl<S: System> World<S> {
             return Ok(());
         }
         if process.busy_until > self.state.now && !process.waiting.is_empty() {
-            self.state.queue.push(process.busy_until, Event::Wake { node });
+            self.state.queue.push(process.busy_until, QueuedEvent::Wake { node });
             return Ok(());
         }
         let Some(pending) = process.waiting.pop_front() else { return Ok(()) };
         if !process.waiting.is_empty() {
             let now = self.state.now;
-            self.state.queue.push(now, Event::Wake { node });
+            self.state.queue.push(now, QueuedEvent::Wake { node });
         }
         self.handle(node, pending)
     }
@@ -434,7 +434,7 @@ impl<S: System> World<S> {
         assert!(!process.awaits_restart, "{node} was not started before it was time");
         process.awaits_restart = true;
         let at = self.state.now.saturating_add(RESTART_DELAY);
-        self.state.queue.push(at, Event::Restart { node });
+        self.state.queue.push(at, QueuedEvent::Restart { node });
     }
 
     fn handle(
@@ -578,11 +578,11 @@ impl<S: System> World<S> {
 
     fn wake_now(&mut self, node: NodeId) {
         let now = self.state.now;
-        self.state.queue.push(now, Event::Wake { node });
+        self.state.queue.push(now, QueuedEvent::Wake { node });
     }
 
     fn ends_after(&mut self, index: u32, duration: Nanos) {
         let end = self.state.now.saturating_add(duration);
-        self.state.queue.push(end, Event::FaultEnds(index));
+        self.state.queue.push(end, QueuedEvent::FaultEnds(index));
     }
 }

@@ -5,7 +5,7 @@
 use crate::import::ImportError;
 use crate::import::canonical_values::{element, unquoted};
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Type, Workload, of_clients};
+use crate::import::event_pairing::{ProcessEvent, Type, Workload, of_clients};
 use crate::import::independent_keys::function_and_key;
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
@@ -13,7 +13,7 @@ pub(super) struct Bank;
 
 impl Bank {
     /// Whether the first answer is a map of numbers, alone or after a key.
-    pub(super) fn is_read_in(events: &[Event<'_>]) -> bool {
+    pub(super) fn is_read_in(events: &[ProcessEvent<'_>]) -> bool {
         of_clients(events).find(|event| event.kind == Type::Ok).is_some_and(|read| {
             let value = read.value.pair().map_or(read.value, |(_, inner)| inner);
             value.kind == Kind::Map && value.entries().all(|(_, it)| it.kind == Kind::Number)
@@ -35,7 +35,7 @@ fn balances(read: Form<'_>) -> impl Iterator<Item = (String, Form<'_>)> {
 impl Workload for Bank {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let key = function_and_key(event);
         let named = || ["from", "to", "amount"].map(|name| event.value.get(name));
         match (event.f, event.value.tuple().map_or_else(named, |parts| parts.map(Some))) {
@@ -53,7 +53,11 @@ impl Workload for Bank {
         }
     }
 
-    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        _invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         if event.f == "transfer" {
             return Ok(KvResult::Append {}.into());
         }

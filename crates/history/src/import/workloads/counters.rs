@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::import::ImportError;
 use crate::import::edn::Kind;
-use crate::import::event_pairing::{Event, Type, Workload, invocations};
+use crate::import::event_pairing::{ProcessEvent, Type, Workload, invocations};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const COUNTER: Data = Data::short(b"counter");
@@ -18,7 +18,7 @@ pub(super) struct Counters;
 impl Counters {
     /// Whether the events use counters rather than sets: a read returns a number, a function other
     /// than `:add` changes them, or the same value is added twice.
-    pub(super) fn are_in(events: &[Event<'_>]) -> bool {
+    pub(super) fn are_in(events: &[ProcessEvent<'_>]) -> bool {
         let mut updates = invocations(events).filter(|event| !event.is_query());
         let is_keyed = updates.all(|event| event.value.pair().is_some());
         let mut added = BTreeSet::new();
@@ -43,7 +43,7 @@ impl Counters {
 impl Workload for Counters {
     const MODEL: Model = Model::Register;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let key = event.key_name().unwrap_or(COUNTER);
         if event.f == "read" {
             return Ok(RegisterOp::Read { key }.into());
@@ -51,7 +51,11 @@ impl Workload for Counters {
         Ok(RegisterOp::Add { key, value: delta(event)? }.into())
     }
 
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         if let Op::Register(RegisterOp::Add { .. }) = invoked {
             // Some tests return the increment and others the sum, and the file does not say which.
             return Ok(RegisterResult::Add { value: None }.into());
@@ -61,7 +65,7 @@ impl Workload for Counters {
 }
 
 /// What an update adds to its counter.
-pub(super) fn delta(event: &Event<'_>) -> Result<i64, ImportError> {
+pub(super) fn delta(event: &ProcessEvent<'_>) -> Result<i64, ImportError> {
     if !UPDATE_FUNCTIONS.contains(&event.f) {
         return Err(event.unknown_function(":add, :increment, :decrement and :read"));
     }
@@ -79,7 +83,7 @@ pub(super) fn delta(event: &Event<'_>) -> Result<i64, ImportError> {
 }
 
 /// What a read of a counter returns, unless that is nil.
-pub(super) fn count(event: &Event<'_>) -> Result<Option<i64>, ImportError> {
+pub(super) fn count(event: &ProcessEvent<'_>) -> Result<Option<i64>, ImportError> {
     let read = event.value;
     match read.integer() {
         None if !read.is_nil() => {

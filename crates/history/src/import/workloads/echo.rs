@@ -4,7 +4,7 @@
 use crate::import::ImportError;
 use crate::import::canonical_values::canonical;
 use crate::import::edn::Form;
-use crate::import::event_pairing::{Event, Workload};
+use crate::import::event_pairing::{ProcessEvent, Workload};
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
 pub(super) struct Echo;
@@ -12,7 +12,7 @@ pub(super) struct Echo;
 impl Workload for Echo {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         if event.f != "echo" {
             return Err(event.unknown_function(":echo"));
         }
@@ -20,7 +20,11 @@ impl Workload for Echo {
     }
 
     /// Maelstrom records the whole body of the answer.
-    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        _invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         let payload = event.value.get("echo").unwrap_or(Form::nil(event.at));
         Ok(KvResult::Get { value: Some(canonical(payload).as_ref().into()) }.into())
     }

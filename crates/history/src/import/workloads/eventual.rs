@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::counters;
 use crate::import::canonical_values::ListWriter;
-use crate::import::event_pairing::{Event, Type, Workload, invocations, of_clients};
+use crate::import::event_pairing::{ProcessEvent, Type, Workload, invocations, of_clients};
 use crate::import::independent_keys::function_and_key;
 use crate::import::{Import, ImportError};
 use crate::{KvOp, KvResult, Model, Op, OpResult, WorkloadKind};
@@ -17,13 +17,13 @@ const SETTLING_NANOSECONDS: u64 = 10_000_000_000;
 /// one in 36 does.
 const MIN_FINAL_READERS: usize = 3;
 
-pub(super) fn has_final_reads(events: &[Event<'_>]) -> bool {
+pub(super) fn has_final_reads(events: &[ProcessEvent<'_>]) -> bool {
     invocations(events).any(|event| event.is_final && event.f == "read")
 }
 
 /// Maelstrom's `g-set` has no `:final?`. Its final reads begin at the returned position, if the
 /// history ends as its tests do: after a pause, each client reads a vector once.
-pub(super) fn unmarked_final_reads(events: &[Event<'_>]) -> Option<usize> {
+pub(super) fn unmarked_final_reads(events: &[ProcessEvent<'_>]) -> Option<usize> {
     let mut readers = BTreeSet::new();
     let mut next: Option<(usize, u64)> = None;
     for (at, event) in events.iter().enumerate().rev().filter(|(_, it)| it.process.is_some()) {
@@ -48,7 +48,7 @@ pub(super) fn unmarked_final_reads(events: &[Event<'_>]) -> Option<usize> {
 }
 
 /// Marks the final reads of a set, if the file does not.
-pub(super) fn mark_final_reads(events: &mut [Event<'_>], import: &mut Import<'_>) {
+pub(super) fn mark_final_reads(events: &mut [ProcessEvent<'_>], import: &mut Import<'_>) {
     if let Some(first) = unmarked_final_reads(events).filter(|_| !has_final_reads(events)) {
         import.assume("the reads after the last pause of 10 s are final, as in Maelstrom's g-set");
         events[first..].iter_mut().for_each(|event| event.is_final = true);
@@ -58,11 +58,11 @@ pub(super) fn mark_final_reads(events: &mut [Event<'_>], import: &mut Import<'_>
 /// Marks the final reads of a `history.txt`, which has neither marks nor times. Maelstrom ends a
 /// test of a broadcast, a set or a counter with one read by each client, after all else is over.
 pub(in crate::import) fn mark_last_round_as_final(
-    events: &mut [Event<'_>],
+    events: &mut [ProcessEvent<'_>],
     import: &mut Import<'_>,
 ) {
     use WorkloadKind::{Broadcast, GSet, PnCounter};
-    let is_of_maelstrom = |event: &Event<'_>| match event.f {
+    let is_of_maelstrom = |event: &ProcessEvent<'_>| match event.f {
         // Its sets are vectors, and its counters plain numbers.
         "read" => !event.value.text.starts_with('#'),
         "add" | "broadcast" => event.value.integer().is_some() || event.kind != Type::Invoke,
@@ -108,8 +108,8 @@ impl Eventual {
 impl Workload for Eventual {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
-        let key = |f| function_and_key(&Event { f, ..*event });
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
+        let key = |f| function_and_key(&ProcessEvent { f, ..*event });
         Ok(match event.f {
             "read" if event.is_final => KvOp::Get { key: key("final-read") },
             "read" => KvOp::Get { key: key("read") },
@@ -127,7 +127,11 @@ impl Workload for Eventual {
         .into())
     }
 
-    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        _invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         let read = event.value;
         let value = if event.f != "read" {
             return Ok(KvResult::Append {}.into());

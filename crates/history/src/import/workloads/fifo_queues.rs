@@ -6,7 +6,7 @@
 use super::queues::taken;
 use crate::import::ImportError;
 use crate::import::canonical_values::ListWriter;
-use crate::import::event_pairing::{Event, Workload};
+use crate::import::event_pairing::{ProcessEvent, Workload};
 use crate::import::independent_keys::function_and_key;
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
@@ -18,7 +18,7 @@ pub(super) struct FifoQueues {
 impl Workload for FifoQueues {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let (key, value) = (function_and_key(event), event.value);
         match event.f {
             "enqueue" if value.is_nil() => {
@@ -30,7 +30,11 @@ impl Workload for FifoQueues {
         }
     }
 
-    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        _invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         if event.f == "enqueue" {
             return Ok(KvResult::Append {}.into());
         }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use crate::import::canonical_values::{element, unquoted};
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Type, Workload, invocations, of_clients};
+use crate::import::event_pairing::{ProcessEvent, Type, Workload, invocations, of_clients};
 use crate::import::{Import, ImportError};
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
@@ -13,7 +13,7 @@ pub(super) struct Kafka;
 
 impl Kafka {
     /// Whether the first micro-operation is one of logs, or there is none and no `:txn`.
-    pub(super) fn is_in(events: &[Event<'_>]) -> bool {
+    pub(super) fn is_in(events: &[ProcessEvent<'_>]) -> bool {
         let first = invocations(events).filter(|it| has_parts(it)).find_map(|event| {
             let function = event.value.items().next()?.items().next().and_then(Form::word);
             Some(event.f != "txn" || matches!(function, Some("send" | "poll")))
@@ -22,12 +22,12 @@ impl Kafka {
     }
 }
 
-fn has_parts(event: &Event<'_>) -> bool {
+fn has_parts(event: &ProcessEvent<'_>) -> bool {
     matches!(event.f, "send" | "poll" | "txn")
 }
 
 /// Notes in the header what the verdict on these events does not cover.
-pub(super) fn note_gaps(events: &[Event<'_>], import: &mut Import<'_>) {
+pub(super) fn note_gaps(events: &[ProcessEvent<'_>], import: &mut Import<'_>) {
     if invocations(events).any(|event| event.f == "subscribe") {
         import.leave_out("skips and repetitions between polls, which :subscribe allows");
     }
@@ -61,7 +61,7 @@ impl<'a> Part<'a> {
         }
     }
 
-    fn all_of(event: &Event<'a>) -> Result<Vec<Self>, ImportError> {
+    fn all_of(event: &ProcessEvent<'a>) -> Result<Vec<Self>, ImportError> {
         if event.value.kind != Kind::Sequence {
             return Err(event.value.error(format!(
                 "the :value of a :{} is a vector, as in [[:send key value] [:poll]]",
@@ -126,7 +126,7 @@ fn polled(logs: Form<'_>, rebalanced: &[String]) -> Result<String, ImportError> 
 impl Workload for Kafka {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let keys = event.value;
         Ok(match event.f {
             _ if has_parts(event) => match &Part::all_of(event)?[..] {
@@ -154,7 +154,11 @@ impl Workload for Kafka {
         .into())
     }
 
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         let requests = match invoked {
             Op::Kv(KvOp::Txn { ops }) => &ops[..],
             Op::Kv(op @ KvOp::Get { .. }) => std::slice::from_ref(op),

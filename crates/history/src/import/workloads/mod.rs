@@ -26,7 +26,7 @@ use self::register::Register;
 use self::sets::Sets;
 use self::transactions::{SingleRegisters, Transactions};
 use self::unique_ids::UniqueIds;
-use super::event_pairing::{Event, Type, invocations, of_clients};
+use super::event_pairing::{ProcessEvent, Type, invocations, of_clients};
 use super::micro_ops::is_transaction;
 use super::{Import, ImportError, independent_keys, key_names, porcupine};
 use crate::jepsen_workload_names::NEVER_DEQUEUED;
@@ -42,7 +42,7 @@ pub(super) fn is_function(f: &str) -> bool {
 }
 
 /// Detects the workload. If several fit, it returns the most common one.
-pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
+pub(super) fn detect(events: &[ProcessEvent<'_>]) -> WorkloadKind {
     // Nearly every workload has `:read`, so another function decides.
     match of_clients(events).map(|event| event.f).find(|f| *f != "read") {
         Some("send" | "poll" | "assign" | "subscribe" | "crash" | "txn")
@@ -85,7 +85,7 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
 /// Builds a history from events. With `fail_is_mismatch`, a `:fail` of a compare-and-set means that
 /// the compare did not hold.
 pub(super) fn read(
-    mut events: Vec<Event<'_>>,
+    mut events: Vec<ProcessEvent<'_>>,
     fail_is_mismatch: bool,
     import: &mut Import<'_>,
 ) -> Result<History, ImportError> {
@@ -148,7 +148,7 @@ pub(super) fn read(
 }
 
 fn split_keys(
-    events: &mut [Event<'_>],
+    events: &mut [ProcessEvent<'_>],
     workload: WorkloadKind,
     import: &mut Import<'_>,
 ) -> Result<(), ImportError> {
@@ -165,7 +165,7 @@ fn split_keys(
 }
 
 /// Notes in the header the facts about dequeues that the import loses.
-fn note_gaps_of_queue(events: &[Event<'_>], import: &mut Import<'_>) {
+fn note_gaps_of_queue(events: &[ProcessEvent<'_>], import: &mut Import<'_>) {
     let mut failed = of_clients(events).filter(|it| it.is_query() && it.kind == Type::Fail);
     if let Some(first) = failed.next() {
         let line = import.line_of(first.at);

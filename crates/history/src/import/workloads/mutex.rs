@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::import::canonical_values::key;
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Workload, invocations};
+use crate::import::event_pairing::{ProcessEvent, Workload, invocations};
 use crate::import::{Import, ImportError};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
@@ -16,8 +16,8 @@ const LOCKED: Data = Data::short(b"locked");
 ///
 /// `[key nil]` and a `:key` name a lock. Any other value may name the lock, its holder or the
 /// request, so a remark says how it was read.
-pub(super) fn name_locks(events: &mut [Event<'_>], import: &mut Import<'_>) {
-    let is_bare = |event: &&Event<'_>| event.key.is_none() && event.value.pair().is_none();
+pub(super) fn name_locks(events: &mut [ProcessEvent<'_>], import: &mut Import<'_>) {
+    let is_bare = |event: &&ProcessEvent<'_>| event.key.is_none() && event.value.pair().is_none();
     let has_values = invocations(events).filter(is_bare).any(|event| !event.value.is_nil());
     let are_named = has_values && are_names(events);
     if are_named {
@@ -35,20 +35,20 @@ pub(super) fn name_locks(events: &mut [Event<'_>], import: &mut Import<'_>) {
 
 /// Whether the values can be names of locks: every invocation has one, they are not just the
 /// processes, and the releases, if there are any, do not all name something else than the acquires.
-fn are_names(events: &[Event<'_>]) -> bool {
+fn are_names(events: &[ProcessEvent<'_>]) -> bool {
     let names = |acquires: bool| -> BTreeSet<Data> {
         let such = invocations(events).filter(|event| is_acquire(event) == acquires);
         such.filter_map(name).map(key).collect()
     };
     let is_own_process =
-        |event: &Event<'_>| event.value.integer().map(i64::cast_unsigned) == event.process;
+        |event: &ProcessEvent<'_>| event.value.integer().map(i64::cast_unsigned) == event.process;
     let released = names(false);
     invocations(events).all(|event| name(event).is_some())
         && !invocations(events).all(is_own_process)
         && (released.is_empty() || !released.is_disjoint(&names(true)))
 }
 
-fn name<'a>(event: &Event<'a>) -> Option<Form<'a>> {
+fn name<'a>(event: &ProcessEvent<'a>) -> Option<Form<'a>> {
     match event.value.kind {
         Kind::Nil => None,
         Kind::Map => ["lock", "name", "key"].into_iter().find_map(|field| event.value.get(field)),
@@ -56,7 +56,7 @@ fn name<'a>(event: &Event<'a>) -> Option<Form<'a>> {
     }
 }
 
-fn is_acquire(event: &Event<'_>) -> bool {
+fn is_acquire(event: &ProcessEvent<'_>) -> bool {
     matches!(event.f, "acquire" | "lock")
 }
 
@@ -65,7 +65,7 @@ pub(super) struct Mutex;
 impl Workload for Mutex {
     const MODEL: Model = Model::Register;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let (free, locked) = (Value::Null, Value::Data(LOCKED));
         let (old, new) = match event.f {
             _ if is_acquire(event) => (free, locked),
@@ -76,7 +76,11 @@ impl Workload for Mutex {
         Ok(RegisterOp::Cas { key, old, new }.into())
     }
 
-    fn ok_to_result(&mut self, _invoked: &Op, _event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        _invoked: &Op,
+        _event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         Ok(RegisterResult::Cas { succeeded: Some(true) }.into())
     }
 }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use crate::import::ImportError;
 use crate::import::canonical_values::canonical;
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Type, Workload};
+use crate::import::event_pairing::{ProcessEvent, Type, Workload};
 use crate::import::independent_keys::qualified;
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
@@ -51,7 +51,9 @@ struct Drain {
 }
 
 /// Splits events so that each concerns one element. A dequeue that took none becomes a note.
-pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, ImportError> {
+pub(super) fn by_element(
+    events: Vec<ProcessEvent<'_>>,
+) -> Result<Vec<ProcessEvent<'_>>, ImportError> {
     let mut queues: BTreeMap<Option<Data>, Vec<usize>> = BTreeMap::new();
     for (at, event) in events.iter().enumerate().filter(|(_, event)| event.process.is_some()) {
         queues.entry(event.key_name()).or_default().push(at);
@@ -65,10 +67,12 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Impor
 }
 
 /// For the events of one queue, the replacements of the event at each index.
-fn replacements<'a>(events: &[Event<'a>]) -> Result<BTreeMap<usize, Vec<Event<'a>>>, ImportError> {
+fn replacements<'a>(
+    events: &[ProcessEvent<'a>],
+) -> Result<BTreeMap<usize, Vec<ProcessEvent<'a>>>, ImportError> {
     let mut added: BTreeMap<Cow<'_, str>, Element<'_>> = BTreeMap::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
-    let mut replacements: BTreeMap<usize, Vec<Event<'_>>> = BTreeMap::new();
+    let mut replacements: BTreeMap<usize, Vec<ProcessEvent<'_>>> = BTreeMap::new();
     let (mut drains, mut unknown) = (Vec::new(), Vec::new());
     for (at, event) in events.iter().enumerate() {
         let Some(process) = event.process else { continue };
@@ -135,14 +139,14 @@ fn replacements<'a>(events: &[Event<'a>]) -> Result<BTreeMap<usize, Vec<Event<'a
 }
 
 fn replaced<'a>(
-    events: Vec<Event<'a>>,
-    mut replacements: BTreeMap<usize, Vec<Event<'a>>>,
-) -> Vec<Event<'a>> {
+    events: Vec<ProcessEvent<'a>>,
+    mut replacements: BTreeMap<usize, Vec<ProcessEvent<'a>>>,
+) -> Vec<ProcessEvent<'a>> {
     let events = events.into_iter().enumerate();
     let events = events.flat_map(|(at, event)| match replacements.remove(&at) {
         None => vec![event],
         // An event without a process becomes a note.
-        Some(none) if none.is_empty() => vec![Event { process: None, ..event }],
+        Some(none) if none.is_empty() => vec![ProcessEvent { process: None, ..event }],
         Some(parts) => parts,
     });
     events.collect()
@@ -155,7 +159,7 @@ const fn nth(process: u64, number: usize) -> u64 {
 }
 
 /// The elements that a dequeue or a drain returned.
-pub(super) fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, ImportError> {
+pub(super) fn taken<'a>(event: &ProcessEvent<'a>) -> Result<Vec<Form<'a>>, ImportError> {
     match (event.kind, event.f, event.value.kind) {
         (Type::Ok, _, Kind::Nil) => Ok(Vec::new()),
         (Type::Ok, "drain", Kind::Sequence | Kind::Set) => Ok(event.value.items().collect()),
@@ -173,7 +177,7 @@ pub(super) fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, ImportError>
 /// span of such a drain starts where only the last of those elements is left to miss. All other
 /// drains keep their own span.
 fn when_empty<'e>(
-    events: &[Event<'_>],
+    events: &[ProcessEvent<'_>],
     elements: impl Iterator<Item = &'e Element<'e>>,
     drains: Vec<Drain>,
     unknown: &[Taker],
@@ -210,7 +214,7 @@ fn when_empty<'e>(
 /// also explain all that were missed later. So a greedy assignment, in the order of the misses,
 /// explains as many as possible.
 fn missed<'a>(
-    events: &[Event<'_>],
+    events: &[ProcessEvent<'_>],
     elements: impl Iterator<Item = Element<'a>>,
     mut drains: Vec<(usize, usize)>,
     unknown: Vec<Taker>,
@@ -244,15 +248,15 @@ fn missed<'a>(
 
 /// Adds an operation on one element that spans the events `from` to `to`.
 fn take<'a>(
-    replacements: &mut BTreeMap<usize, Vec<Event<'a>>>,
-    events: &[Event<'a>],
+    replacements: &mut BTreeMap<usize, Vec<ProcessEvent<'a>>>,
+    events: &[ProcessEvent<'a>],
     (from, to): (usize, Option<usize>),
     process: u64,
     f: &'static str,
     element: &Form<'a>,
 ) {
     for at in std::iter::once(from).chain(to) {
-        let event = Event { process: Some(process), f, value: *element, ..events[at] };
+        let event = ProcessEvent { process: Some(process), f, value: *element, ..events[at] };
         replacements.entry(at).or_insert_with(|| vec![events[at]]).push(event);
     }
 }
@@ -264,7 +268,7 @@ impl Workload for Elements {
     const MODEL: Model = Model::Register;
     const HAS_EVENTS_OF_FILE: bool = false;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let key = qualified(event, event.value);
         let (queued, taken) = (Value::Data(QUEUED), Value::Data(TAKEN));
         let (old, new) = match event.f {
@@ -276,7 +280,11 @@ impl Workload for Elements {
         Ok(RegisterOp::Cas { key, old, new }.into())
     }
 
-    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        _invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         Ok(RegisterResult::Cas { succeeded: Some(event.f != MISSED) }.into())
     }
 }

@@ -7,7 +7,7 @@
 use crate::import::ImportError;
 use crate::import::canonical_values::{canonical, scalar};
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Type, Workload, invocations, of_clients};
+use crate::import::event_pairing::{ProcessEvent, Type, Workload, invocations, of_clients};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 /// The key of the register in a test with only one.
@@ -41,9 +41,9 @@ pub(super) struct Register {
 }
 
 impl Register {
-    pub(super) fn of(events: &[Event<'_>], fail_is_mismatch: bool) -> Self {
+    pub(super) fn of(events: &[ProcessEvent<'_>], fail_is_mismatch: bool) -> Self {
         let with_values = || {
-            let is_answer = |event: &Event<'_>| event.kind == Type::Ok && event.f == "read";
+            let is_answer = |event: &ProcessEvent<'_>| event.kind == Type::Ok && event.f == "read";
             of_clients(events).filter(move |event| event.kind == Type::Invoke || is_answer(event))
         };
         // A client does not know the version when it invokes an operation.
@@ -60,7 +60,7 @@ impl Register {
         Self { values: Values::among(values.flatten()), ..shape }
     }
 
-    fn old_and_new<'a>(&self, event: &Event<'a>) -> Option<[Form<'a>; 2]> {
+    fn old_and_new<'a>(&self, event: &ProcessEvent<'a>) -> Option<[Form<'a>; 2]> {
         match event.value.tuple() {
             Some([name, old, new]) if event.key?.at == name.at => Some([old, new]),
             _ => self.argument(event.f, event.value).tuple(),
@@ -74,14 +74,14 @@ fn versioned<'a>(f: &str, form: Form<'a>) -> Option<(Form<'a>, Form<'a>)> {
 }
 
 /// The version, if the event's value is read as `[key [version v]]`.
-fn version<'a>(event: &Event<'a>) -> Option<Form<'a>> {
+fn version<'a>(event: &ProcessEvent<'a>) -> Option<Form<'a>> {
     event.key.and(versioned(event.f, event.value)).map(|(version, _)| version)
 }
 
 impl Workload for Register {
     const MODEL: Model = Model::Register;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         if !matches!(event.f, "read" | "write" | "cas") {
             return Err(event.unknown_function(":read, :write and :cas"));
         }
@@ -103,7 +103,11 @@ impl Workload for Register {
         Ok(op.into())
     }
 
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         let answer = match invoked {
             Op::Register(RegisterOp::Read { .. }) => {
                 let read = self.argument(event.f, event.value);
@@ -119,7 +123,7 @@ impl Workload for Register {
         versioned(f, value).filter(|_| self.has_versions).map_or(value, |(_, argument)| argument)
     }
 
-    fn fail_to_result(&self, invoked: &Op, event: &Event<'_>) -> Option<OpResult> {
+    fn fail_to_result(&self, invoked: &Op, event: &ProcessEvent<'_>) -> Option<OpResult> {
         let is_mismatch = self.fail_is_mismatch
             && event.error.is_none()
             && matches!(invoked, Op::Register(RegisterOp::Cas { .. }));

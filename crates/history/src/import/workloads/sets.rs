@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, element};
 use crate::import::edn::Form;
-use crate::import::event_pairing::{Event, Type, Workload};
+use crate::import::event_pairing::{ProcessEvent, Type, Workload};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 
 const SET: Data = Data::short(b"set");
@@ -32,21 +32,21 @@ struct Rank {
     added: usize,
 }
 
-fn set_of(event: &Event<'_>) -> Data {
+fn set_of(event: &ProcessEvent<'_>) -> Data {
     event.key_name().unwrap_or(SET)
 }
 
-fn is_read(event: &&Event<'_>) -> bool {
+fn is_read(event: &&ProcessEvent<'_>) -> bool {
     event.process.is_some() && event.f == "read" && event.kind == Type::Ok
 }
 
-fn is_add(event: &&Event<'_>) -> bool {
+fn is_add(event: &&ProcessEvent<'_>) -> bool {
     event.process.is_some() && matches!(event.f, "add" | "broadcast") && event.kind == Type::Invoke
 }
 
 impl<'a> Sets<'a> {
     /// Sets whose reads are put in the order that a linearizable set would have had.
-    pub(super) fn ordered(mut self, events: &[Event<'a>]) -> Result<Self, ImportError> {
+    pub(super) fn ordered(mut self, events: &[ProcessEvent<'a>]) -> Result<Self, ImportError> {
         for (added, event) in events.iter().filter(is_add).enumerate() {
             let rank = Rank { read: usize::MAX, added };
             let (set, form) = (set_of(event), event.value);
@@ -73,7 +73,7 @@ impl<'a> Sets<'a> {
 impl Workload for Sets<'_> {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let (key, value) = (set_of(event), event.value);
         Ok(match event.f {
             "add" | "broadcast" if value.is_nil() => {
@@ -86,7 +86,11 @@ impl Workload for Sets<'_> {
         .into())
     }
 
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         if let Op::Kv(KvOp::Append { .. }) = invoked {
             return Ok(KvResult::Append {}.into());
         }

@@ -8,13 +8,13 @@ use super::register::Values;
 use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, canonical};
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Workload, invocations, of_clients};
+use crate::import::event_pairing::{ProcessEvent, Workload, invocations, of_clients};
 use crate::import::independent_keys::qualified;
 use crate::import::micro_ops::{Function, MicroOp, is_keyed_transaction, is_transaction};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResult, WorkloadKind};
 
 fn micro_ops<'a>(
-    event: &Event<'a>,
+    event: &ProcessEvent<'a>,
 ) -> Result<impl Iterator<Item = Result<MicroOp<'a>, ImportError>> + use<'a>, ImportError> {
     if event.f != "txn" && !is_transaction(event.value) {
         return Err(event.unknown_function(":txn"));
@@ -34,17 +34,17 @@ fn micro_ops<'a>(
 }
 
 /// An event's transaction, also while it is still paired with an independent key.
-pub(super) fn transaction<'a>(event: &Event<'a>) -> Form<'a> {
+pub(super) fn transaction<'a>(event: &ProcessEvent<'a>) -> Form<'a> {
     let keyed = event.value.pair().filter(|_| is_keyed_transaction(event.value));
     keyed.map_or(event.value, |(_, inner)| inner)
 }
 
-fn all_micro_ops<'a>(events: &[Event<'a>]) -> impl Iterator<Item = MicroOp<'a>> {
+fn all_micro_ops<'a>(events: &[ProcessEvent<'a>]) -> impl Iterator<Item = MicroOp<'a>> {
     of_clients(events).flat_map(|event| transaction(event).items()).filter_map(MicroOp::of)
 }
 
 /// Detects the workload from the transactions' writes, if there are any.
-pub(in crate::import) fn workload_by_writes(events: &[Event<'_>]) -> Option<WorkloadKind> {
+pub(in crate::import) fn workload_by_writes(events: &[ProcessEvent<'_>]) -> Option<WorkloadKind> {
     let has = |f| all_micro_ops(events).any(|op| op.f == f);
     if has(Function::Append) {
         return Some(WorkloadKind::ListAppend);
@@ -53,7 +53,7 @@ pub(in crate::import) fn workload_by_writes(events: &[Event<'_>]) -> Option<Work
 }
 
 /// Detects the workload of transactions.
-pub(super) fn workload(events: &[Event<'_>]) -> WorkloadKind {
+pub(super) fn workload(events: &[ProcessEvent<'_>]) -> WorkloadKind {
     workload_by_writes(events).unwrap_or_else(|| {
         match all_micro_ops(events).all(|op| matches!(op.value.kind, Kind::Nil | Kind::Sequence)) {
             true => WorkloadKind::ListAppend,
@@ -64,14 +64,15 @@ pub(super) fn workload(events: &[Event<'_>]) -> WorkloadKind {
 
 /// Whether these are the transactions of Jepsen's test for long forks: a `:write` writes one key
 /// for the first time, and a `:read` only reads.
-pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
+pub(super) fn are_long_fork(events: &[ProcessEvent<'_>]) -> bool {
     let mut written = BTreeSet::new();
     workload(events) == WorkloadKind::RwRegister
         && are_multi_op(events)
         && invocations(events).all(|event| {
             let value = transaction(event);
             let keyed = event.value.pair().filter(|_| is_keyed_transaction(event.value));
-            let event = Event { key: keyed.map(|(name, _)| name).or(event.key), value, ..*event };
+            let event =
+                ProcessEvent { key: keyed.map(|(name, _)| name).or(event.key), value, ..*event };
             match event.f {
                 "read" => value.items().filter_map(MicroOp::of).all(|op| op.f == Function::Read),
                 "write" => only_micro_op(&event).is_ok_and(|op| {
@@ -83,13 +84,13 @@ pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
 }
 
 /// Whether some transaction has several operations, or none.
-pub(in crate::import) fn are_multi_op(events: &[Event<'_>]) -> bool {
+pub(in crate::import) fn are_multi_op(events: &[ProcessEvent<'_>]) -> bool {
     invocations(events).any(|event| transaction(event).tuple::<1>().is_none())
 }
 
 /// Whether these are transactions of Elle, which writes `:r` and `:w` where Knossos writes `:read`
 /// and `:write`.
-pub(in crate::import) fn are_of_elle(events: &[Event<'_>]) -> bool {
+pub(in crate::import) fn are_of_elle(events: &[ProcessEvent<'_>]) -> bool {
     let first = of_clients(events).find_map(|event| event.value.items().next());
     let f = first.filter(|op| MicroOp::of(*op).is_some()).and_then(|op| op.items().next());
     matches!(f.and_then(Form::word), Some("r" | "w"))
@@ -123,7 +124,7 @@ impl Transactions {
 impl Workload for Transactions {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         for op in micro_ops(event)? {
             let op = op?;
             let key = qualified(event, op.key);
@@ -145,7 +146,11 @@ impl Workload for Transactions {
         Ok(KvOp::Txn { ops }.into())
     }
 
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         let ops = match invoked {
             Op::Kv(KvOp::Txn { ops }) => &ops[..],
             Op::Kv(only) => std::slice::from_ref(only),
@@ -181,7 +186,12 @@ impl Workload for Transactions {
 
 impl MicroOp<'_> {
     /// Refuses a completion that is about another key or function than its invocation.
-    fn expect(&self, event: &Event<'_>, is_read: bool, invoked: &Data) -> Result<(), ImportError> {
+    fn expect(
+        &self,
+        event: &ProcessEvent<'_>,
+        is_read: bool,
+        invoked: &Data,
+    ) -> Result<(), ImportError> {
         if is_read == (self.f == Function::Read) && qualified(event, self.key) == *invoked {
             return Ok(());
         }
@@ -204,12 +214,12 @@ fn append_to_register(op: &MicroOp<'_>) -> ImportError {
 pub(super) struct SingleRegisters(Values);
 
 impl SingleRegisters {
-    pub(super) fn of(events: &[Event<'_>]) -> Self {
+    pub(super) fn of(events: &[ProcessEvent<'_>]) -> Self {
         Self(Values::among(all_micro_ops(events).map(|op| op.value)))
     }
 }
 
-fn only_micro_op<'a>(event: &Event<'a>) -> Result<MicroOp<'a>, ImportError> {
+fn only_micro_op<'a>(event: &ProcessEvent<'a>) -> Result<MicroOp<'a>, ImportError> {
     let mut ops = micro_ops(event)?;
     match (ops.next(), ops.next()) {
         (Some(only), None) => only,
@@ -220,7 +230,7 @@ fn only_micro_op<'a>(event: &Event<'a>) -> Result<MicroOp<'a>, ImportError> {
 impl Workload for SingleRegisters {
     const MODEL: Model = Model::Register;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         let op = only_micro_op(event)?;
         let key = qualified(event, op.key);
         match op.f {
@@ -230,7 +240,11 @@ impl Workload for SingleRegisters {
         }
     }
 
-    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         let answer = only_micro_op(event)?;
         let Op::Register(invoked) = invoked else { unreachable!("the invocation has this model") };
         answer.expect(event, matches!(invoked, RegisterOp::Read { .. }), invoked.key())?;

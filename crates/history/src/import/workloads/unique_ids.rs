@@ -3,7 +3,7 @@
 
 use crate::import::ImportError;
 use crate::import::canonical_values::ListWriter;
-use crate::import::event_pairing::{Event, Workload};
+use crate::import::event_pairing::{ProcessEvent, Workload};
 use crate::import::independent_keys::function_and_key;
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
@@ -13,14 +13,18 @@ pub(super) struct UniqueIds(ListWriter);
 impl Workload for UniqueIds {
     const MODEL: Model = Model::Kv;
 
-    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+    fn invoke_to_op(&mut self, event: &ProcessEvent<'_>) -> Result<Op, ImportError> {
         match event.f {
             "generate" => Ok(KvOp::Get { key: function_and_key(event) }.into()),
             _ => Err(event.unknown_function(":generate")),
         }
     }
 
-    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+    fn ok_to_result(
+        &mut self,
+        _invoked: &Op,
+        event: &ProcessEvent<'_>,
+    ) -> Result<OpResult, ImportError> {
         Ok(KvResult::Get { value: Some(self.0.of([event.value])) }.into())
     }
 }

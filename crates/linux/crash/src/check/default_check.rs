@@ -33,7 +33,7 @@ use super::backups::Backups;
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::{self, Damage};
 use super::error_handling::ErrorHandling;
-use super::finding::{Finding, FindingKind, Pass, SecondRun, Step, Verdict};
+use super::finding::{CheckStep, Finding, FindingKind, Pass, SecondRun, Verdict};
 use super::reference::{Observation, Reference};
 use super::removed_file::{self, Removal};
 use super::retries::Retries;
@@ -102,7 +102,7 @@ impl DefaultCheck {
         DefaultCheck { reference, fault, error, repeats, pending: None }
     }
 
-    pub(super) fn advance(&mut self, observed: Observation) -> Step {
+    pub(super) fn advance(&mut self, observed: Observation) -> CheckStep {
         let reference = &*self.reference;
         if let Some((found, suspects)) = &mut self.pending {
             return suspects.judge(Comparison { reference, found }, &observed);
@@ -114,18 +114,21 @@ impl DefaultCheck {
             && let Some(finding) = undone_work::find(files, error, &mut pass)
                 .or_else(|| undone_metadata::find(files, error, &mut pass))
         {
-            return Step::Failed(finding);
+            return CheckStep::Failed(finding);
         }
         let mut suspects = Suspects::among(files, self.fault, pass);
         let step = if !suspects.damaged.is_empty() || suspects.removal.is_some() {
             // Stored failures rely on nothing coming before this run.
-            Step::Run(reference.command.clone())
+            CheckStep::Run(reference.command.clone())
         } else if files.is_before_or_after() {
-            return Step::Passed(suspects.pass);
+            return CheckStep::Passed(suspects.pass);
         } else if !observed.ending.is_success()
             && let Some(other) = self.repeats.as_ref().and_then(|find| find(&observed))
         {
-            return Step::Passed(Pass { second_run: SecondRun::Shared(other), ..Pass::default() });
+            return CheckStep::Passed(Pass {
+                second_run: SecondRun::Shared(other),
+                ..Pass::default()
+            });
         } else {
             suspects.retries.begin()
         };
@@ -172,22 +175,22 @@ impl Suspects {
     }
 
     /// Stops at the first file that is lost. A further call goes on with the others.
-    fn judge(&mut self, files: Comparison<'_>, second_run: &Observation) -> Step {
+    fn judge(&mut self, files: Comparison<'_>, second_run: &Observation) -> CheckStep {
         if let Some(attempt) = self.retries.after_preparation() {
             return attempt;
         }
         if let Some(finding) = self.find_loss(files, second_run) {
             self.has_found_loss = true;
-            return Step::Failed(finding);
+            return CheckStep::Failed(finding);
         }
         let step = if self.has_found_loss {
             None
         } else if files.reference.has_worked(second_run) {
-            self.judge_success(files, second_run).map(Step::Failed)
+            self.judge_success(files, second_run).map(CheckStep::Failed)
         } else {
             self.judge_failure(files, second_run)
         };
-        step.unwrap_or_else(|| Step::Passed(self.conclude(files.reference, second_run)))
+        step.unwrap_or_else(|| CheckStep::Passed(self.conclude(files.reference, second_run)))
     }
 
     fn find_loss(&mut self, files: Comparison<'_>, second_run: &Observation) -> Option<Finding> {
@@ -239,7 +242,11 @@ impl Suspects {
         Some(data_lost(files, path, &[], second_run))
     }
 
-    fn judge_failure(&mut self, files: Comparison<'_>, second_run: &Observation) -> Option<Step> {
+    fn judge_failure(
+        &mut self,
+        files: Comparison<'_>,
+        second_run: &Observation,
+    ) -> Option<CheckStep> {
         let ending = &second_run.ending;
         self.retries.note_failure(Comparison { found: second_run, ..files });
         let is_usual =
@@ -258,7 +265,7 @@ impl Suspects {
             self.pass.second_run = SecondRun::Refuses;
             return None;
         }
-        Some(Step::Failed(Finding::new(FindingKind::NoLongerWorks, Vec::new(), Some(ending))))
+        Some(CheckStep::Failed(Finding::new(FindingKind::NoLongerWorks, Vec::new(), Some(ending))))
     }
 
     fn conclude(&mut self, reference: &Reference, second_run: &Observation) -> Pass {

@@ -10,7 +10,7 @@ use quorate_linux::kernel::ExitStatus;
 use crate::grid::PlainFault;
 use crate::wrong_line::WrongLine;
 
-pub(crate) enum Step {
+pub(crate) enum CheckStep {
     Passed(Pass),
     /// The check goes on when this program has run in the caller's folder and environment.
     Run(Vec<String>),

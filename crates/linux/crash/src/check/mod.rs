@@ -52,7 +52,7 @@ pub(crate) use self::conventions::is_named_like_lock;
 use self::default_check::DefaultCheck;
 pub(crate) use self::default_check::RepeatFinder;
 pub(crate) use self::finding::{
-    Ending, Finding, FindingKind, HarmedFile, Pass, SecondRun, Step, Undone,
+    CheckStep, Ending, Finding, FindingKind, HarmedFile, Pass, SecondRun, Undone,
 };
 use self::reader_check::ReaderCheck;
 pub(crate) use self::reading::Reading;
@@ -96,8 +96,9 @@ impl Check {
     }
 
     /// Takes what the disturbed command has left, and then what there is after each further
-    /// [`Step`]. After a [`FindingKind::DataLost`] it can take the same again, to judge the other files.
-    pub(crate) fn advance(&mut self, observed: Observation) -> Step {
+    /// [`CheckStep`]. After a [`FindingKind::DataLost`] it can take the same again, to judge the
+    /// other files.
+    pub(crate) fn advance(&mut self, observed: Observation) -> CheckStep {
         match self {
             Check::Default(check) => check.advance(observed),
             Check::Reader(check) => check.advance(observed),

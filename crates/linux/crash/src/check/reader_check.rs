@@ -6,7 +6,7 @@ use quorate_linux::fault_points::PointFault;
 
 use super::comparison::Comparison;
 use super::default_check::DefaultCheck;
-use super::finding::{Finding, FindingKind, Pass, Step};
+use super::finding::{CheckStep, Finding, FindingKind, Pass};
 use super::reading::Reading;
 use super::reference::{Observation, Reference};
 use super::retries::Retries;
@@ -40,7 +40,7 @@ impl ReaderCheck {
         ReaderCheck { reading, reference, fault, fallback, stage: Stage::Start }
     }
 
-    pub(super) fn advance(&mut self, observed: Observation) -> Step {
+    pub(super) fn advance(&mut self, observed: Observation) -> CheckStep {
         let reference = &*self.reference;
         let (found, retries) = match &mut self.stage {
             Stage::Start => {
@@ -73,11 +73,14 @@ impl ReaderCheck {
         if !lines.is_empty() || !has_worked && self.reading.works_before {
             let kind =
                 if has_worked { FindingKind::ReaderLacksData } else { FindingKind::ReaderFails };
-            return Step::Failed(Finding { lines, ..Finding::new(kind, Vec::new(), Some(shown)) });
+            return CheckStep::Failed(Finding {
+                lines,
+                ..Finding::new(kind, Vec::new(), Some(shown))
+            });
         }
         if has_worked && self.reading.is_familiar(shown) {
             let pass = blind_spots::find(Comparison { reference, found }, &observed);
-            return Step::Passed(Pass { stale_locks: retries.removed_locks(), ..pass });
+            return CheckStep::Passed(Pass { stale_locks: retries.removed_locks(), ..pass });
         }
         let found = found.clone();
         self.stage = Stage::Fallback;

@@ -11,7 +11,7 @@ use quorate_engine::Nanos;
 
 use super::comparison::Comparison;
 use super::conventions::is_named_like_lock;
-use super::finding::Step;
+use super::finding::CheckStep;
 use super::reference::shell_command;
 
 /// Locks that expire mostly do so within half of this.
@@ -45,9 +45,9 @@ impl Retries {
     }
 
     /// The first attempt. Waiting before it saves one that a lock would block.
-    pub(super) fn begin(&mut self) -> Step {
+    pub(super) fn begin(&mut self) -> CheckStep {
         let wait = if self.has_locks() { self.prepare_next() } else { None };
-        wait.unwrap_or_else(|| Step::Run(self.words.clone()))
+        wait.unwrap_or_else(|| CheckStep::Run(self.words.clone()))
     }
 
     /// Takes the files that a failed attempt has left.
@@ -56,14 +56,14 @@ impl Retries {
     }
 
     /// What precedes a further attempt. `None` if all has been tried.
-    pub(super) fn prepare_next(&mut self) -> Option<Step> {
+    pub(super) fn prepare_next(&mut self) -> Option<CheckStep> {
         let step = if !self.has_waited {
             self.has_waited = true;
-            Step::Wait(LOCK_EXPIRY)
+            CheckStep::Wait(LOCK_EXPIRY)
         } else if self.has_locks() {
             let words = Vec::from_iter(self.locks.iter().map(shell_word)).join(" ");
             self.removals.push(std::mem::take(&mut self.locks));
-            Step::Run(shell_command(&format!("command -p rm -rf {words}")))
+            CheckStep::Run(shell_command(&format!("command -p rm -rf {words}")))
         } else {
             return None;
         };
@@ -72,8 +72,8 @@ impl Retries {
     }
 
     /// The attempt, if the last step was only its preparation.
-    pub(super) fn after_preparation(&mut self) -> Option<Step> {
-        std::mem::take(&mut self.is_preparing).then(|| Step::Run(self.words.clone()))
+    pub(super) fn after_preparation(&mut self) -> Option<CheckStep> {
+        std::mem::take(&mut self.is_preparing).then(|| CheckStep::Run(self.words.clone()))
     }
 
     /// Whether there are any that may still be removed.

@@ -9,7 +9,7 @@ use quorate_linux::kernel::ExitStatus;
 
 use super::blind_spots;
 use super::comparison::Comparison;
-use super::finding::{Ending, Finding, FindingKind, Pass, Step};
+use super::finding::{CheckStep, Ending, Finding, FindingKind, Pass};
 use super::reference::{Observation, Reference};
 
 const OUTPUT_VARIABLE: &str = "QUORATE_OUTPUT";
@@ -32,23 +32,26 @@ impl UserCheck {
         UserCheck { line: line.to_owned(), reference, fault, found: None }
     }
 
-    pub(super) fn advance(&mut self, observed: Observation) -> Step {
+    pub(super) fn advance(&mut self, observed: Observation) -> CheckStep {
         let Some(found) = &self.found else {
             let command = command_after(&self.line, Some(self.fault), &observed.ending);
             self.found = Some(observed);
-            return Step::Run(command);
+            return CheckStep::Run(command);
         };
         let files = Comparison { reference: &self.reference, found };
         let kind = match observed.ending.status {
             Some(status) if status.is_success() => {
                 let has_remarks =
                     self.reference.is_check_silent && !observed.ending.output.is_empty();
-                return Step::Passed(Pass { has_remarks, ..blind_spots::find(files, &observed) });
+                return CheckStep::Passed(Pass {
+                    has_remarks,
+                    ..blind_spots::find(files, &observed)
+                });
             }
             Some(_) => FindingKind::CheckFailed,
             None => FindingKind::CheckHangs,
         };
-        Step::Failed(Finding::new(kind, Vec::new(), Some(&observed.ending)))
+        CheckStep::Failed(Finding::new(kind, Vec::new(), Some(&observed.ending)))
     }
 }
 

@@ -7,7 +7,7 @@ use core::ptr::{self, NonNull};
 const JVMTI_VERSION_1_2: i32 = 0x3001_0200;
 const CAN_RETRANSFORM_CLASSES: u128 = 1 << 37;
 /// The table of callbacks begins with this event.
-const FIRST_EVENT: usize = Event::VmInit as usize;
+const FIRST_EVENT: usize = JvmtiEvent::VmInit as usize;
 
 type Table = *const *const *const c_void;
 
@@ -32,7 +32,7 @@ pub(crate) struct Object(NonNull<c_void>);
 
 #[derive(Clone, Copy)]
 #[repr(C)]
-pub(crate) enum Event {
+pub(crate) enum JvmtiEvent {
     VmInit = 50,
     ClassFileLoad = 54,
 }
@@ -64,12 +64,12 @@ impl Jvmti {
     ///
     /// # Safety
     /// The callback has to have the event's signature.
-    pub(crate) unsafe fn listen(self, event: Event, callback: *const ()) {
-        let mut callbacks = [ptr::null(); Event::ClassFileLoad as usize - FIRST_EVENT + 1];
+    pub(crate) unsafe fn listen(self, event: JvmtiEvent, callback: *const ()) {
+        let mut callbacks = [ptr::null(); JvmtiEvent::ClassFileLoad as usize - FIRST_EVENT + 1];
         callbacks[event as usize - FIRST_EVENT] = callback;
         let bytes = size_of_val(&callbacks) as i32;
         call!(self[121](callbacks.as_ptr() => *const *const (), bytes => i32) -> i32);
-        call!(self[1](1 => i32, event => Event, None => Option<Object>) -> i32);
+        call!(self[1](1 => i32, event => JvmtiEvent, None => Option<Object>) -> i32);
     }
 
     pub(crate) fn allocate(self, bytes: u64) -> Option<NonNull<u8>> {

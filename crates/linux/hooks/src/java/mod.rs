@@ -11,7 +11,7 @@ mod probes;
 use core::ffi::{CStr, c_char, c_void};
 use core::ptr;
 
-use self::api::{Event, Jni, Jvmti, Object, Vm};
+use self::api::{Jni, Jvmti, JvmtiEvent, Object, Vm};
 use crate::events::{self, pthread_self};
 use crate::global::Global;
 use crate::protocol::{JAVA_EVENT, JavaHook, LOAD_CLASS};
@@ -77,7 +77,7 @@ extern "C" fn on_load(vm: Vm, _options: *const c_char, _reserved: *const c_void)
         // This also puts the agent behind JaCoCo's, which knows a class by a hash of its file.
         jvmti.allow_retransforming();
         // SAFETY: The function has the signature of `jvmtiEventVMInit`.
-        unsafe { jvmti.listen(Event::VmInit, on_init as *const ()) };
+        unsafe { jvmti.listen(JvmtiEvent::VmInit, on_init as *const ()) };
     }
     0
 }
@@ -95,7 +95,7 @@ extern "C" fn on_init(jvmti: Jvmti, jni: Jni, _thread: Object) {
         return;
     }
     // SAFETY: The function has the signature of `jvmtiEventClassFileLoadHook`.
-    unsafe { jvmti.listen(Event::ClassFileLoad, on_class_file as *const ()) };
+    unsafe { jvmti.listen(JvmtiEvent::ClassFileLoad, on_class_file as *const ()) };
 }
 
 extern "C" fn on_class_file(

@@ -82,7 +82,7 @@ use self::signals::Signals;
 use self::terminals::Terminal;
 use self::timers::{Effect, Timers};
 pub use self::world::NameStatus;
-use self::world::{Event, World};
+use self::world::{KernelEvent, World};
 use crate::changed_files::ChangedFiles;
 use crate::loss_states::{LossState, LossStates, PossibleLoss};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
@@ -167,7 +167,9 @@ impl Kernel {
     /// POSIX promises nothing without a sync, so only the others write back by itself.
     fn schedule_write_back(&mut self) {
         if self.world.config.file_system != FileSystem::Posix {
-            self.world.events.push(self.world.now + Nanos::from_millis(1000), Event::WriteBack);
+            self.world
+                .events
+                .push(self.world.now + Nanos::from_millis(1000), KernelEvent::WriteBack);
         }
     }
 
@@ -220,13 +222,13 @@ impl Kernel {
     pub(crate) fn handle_due_event(&mut self) -> bool {
         let Some((_, event)) = self.world.events.pop_until(self.world.now) else { return false };
         match event {
-            Event::Wake(thread, wait) => self.scheduler.end_wait(thread, wait),
-            Event::WriteBack => {
+            KernelEvent::Wake(thread, wait) => self.scheduler.end_wait(thread, wait),
+            KernelEvent::WriteBack => {
                 self.storage.iter_mut().for_each(Storage::pass_second);
                 self.schedule_write_back();
             }
-            Event::Network(event) => self.with_network(|net, world| net.handle(world, event)),
-            Event::Timer(id, setting) => {
+            KernelEvent::Network(event) => self.with_network(|net, world| net.handle(world, event)),
+            KernelEvent::Timer(id, setting) => {
                 if let Some(effect) = self.timers.fire(&mut self.world, id, setting) {
                     self.apply_timer(effect);
                 }

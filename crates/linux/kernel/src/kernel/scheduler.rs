@@ -12,7 +12,7 @@ use quorate_world::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 use super::call_progress::{Progress, WaitKind};
 use super::idleness::Idleness;
 use super::ids::{AddressSpace, FileId, IdMap, ProcessId, ThreadId};
-use super::world::{Event, World};
+use super::world::{KernelEvent, World};
 use crate::machine_settings::Scheduling;
 
 /// The simulated time from one stop of a thread to the next, however much it computes.
@@ -441,7 +441,7 @@ impl Scheduler {
         let task = &mut self.tasks[id];
         (task.is_waiting, task.wait, task.since) = (true, task.wait + 1, world.now);
         if let Some(until) = until {
-            world.events.push(until, Event::Wake(id, task.wait));
+            world.events.push(until, KernelEvent::Wake(id, task.wait));
         }
     }
 
@@ -529,7 +529,9 @@ mod tests {
         scheduler.wake(THREAD);
         block_until(&mut scheduler, &mut world, 900);
         while scheduler.choose(1, |_| false).is_none() {
-            let Some(Event::Wake(id, wait)) = world.next_event() else { panic!("it sleeps on") };
+            let Some(KernelEvent::Wake(id, wait)) = world.next_event() else {
+                panic!("it sleeps on")
+            };
             scheduler.end_wait(id, wait);
         }
         assert_eq!(world.now.as_nanos(), 900);
@@ -563,7 +565,7 @@ mod tests {
         scheduler.stall(&mut world, THREAD, lasts, false);
         assert!(!scheduler.end_yielding_stall(&world));
         scheduler.let_yield(THREAD, world.now + lasts);
-        world.events.push(world.now + YIELD_TIMEOUT, Event::WriteBack);
+        world.events.push(world.now + YIELD_TIMEOUT, KernelEvent::WriteBack);
         assert!(!scheduler.end_yielding_stall(&world));
         world.next_event();
         assert!(scheduler.end_yielding_stall(&world));

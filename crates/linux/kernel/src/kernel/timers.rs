@@ -13,7 +13,7 @@ use super::clocks::{ClockKind, Deadline};
 use super::ids::{FileId, IdMap, ProcessId, TimerId};
 use super::processor_time::Consumer;
 use super::signals::{Recipient, SignalInfo};
-use super::world::{Event, World};
+use super::world::{KernelEvent, World};
 
 /// Linux looks at the timers of processor time only at its ticks, of which it has at most a thousand
 /// a second. So a handler gets done before the next signal, however short the interval is.
@@ -134,7 +134,7 @@ impl Timer {
             TimerClock::Processor(_, used) if used >= due => world.now,
             TimerClock::Processor(..) => return,
         };
-        world.events.push(at, Event::Timer(id, self.setting));
+        world.events.push(at, KernelEvent::Timer(id, self.setting));
     }
 }
 
@@ -351,7 +351,9 @@ mod tests {
     }
 
     fn fire_next(timers: &mut Timers, world: &mut World) -> Option<Effect> {
-        let Some(Event::Timer(id, setting)) = world.next_event() else { panic!("none is queued") };
+        let Some(KernelEvent::Timer(id, setting)) = world.next_event() else {
+            panic!("none is queued")
+        };
         timers.fire(world, id, setting)
     }
 

@@ -32,7 +32,7 @@ pub struct World {
     pub steps: u64,
     /// When the clock of files has last ticked out of turn, in nanoseconds of the world's time.
     pub(super) last_extra_tick: u64,
-    pub(super) events: EventQueue<Event>,
+    pub(super) events: EventQueue<KernelEvent>,
     pub(super) machines: Vec<Machine>,
     pub faults: Faults,
     pub file_operations: FileOperations,
@@ -121,7 +121,7 @@ impl Boot {
 
 /// A scheduled event. The numbers distinguish a current event from a superseded one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Event {
+pub(super) enum KernelEvent {
     Wake(ThreadId, u64),
     Timer(TimerId, u64),
     Network(NetworkEvent),
@@ -259,7 +259,7 @@ impl World {
     }
 
     /// Advances the time to the next event, and takes it.
-    pub(super) fn next_event(&mut self) -> Option<Event> {
+    pub(super) fn next_event(&mut self) -> Option<KernelEvent> {
         self.now = self.now.max(self.events.next_time()?);
         self.events.pop_until(self.now).map(|(_, event)| event)
     }

@@ -31,7 +31,7 @@ const MACHINE: NodeId = NodeId(0);
 
 #[derive(Deserialize)]
 struct Line {
-    event: Event,
+    event: TestEvent,
     #[serde(default)]
     test: String,
     #[serde(default)]
@@ -42,7 +42,7 @@ struct Line {
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Event {
+enum TestEvent {
     Start,
     Pass,
     Fail,
@@ -63,7 +63,7 @@ pub(super) struct Reported {
 
 struct ReportedTest {
     name: String,
-    last: Event,
+    last: TestEvent,
     /// That of its first attempt that has failed. It is empty if the adapter does not know it.
     error: Option<String>,
     /// The times of its first and its last event, if the machine's clock is a plain one.
@@ -95,7 +95,7 @@ pub(super) fn observe(tests: &TestControl, kernel: &Kernel) -> ObservedTests {
         has_asked && it.files(name).any(|(path, _)| kernel.was_provided_file_opened(MACHINE, &path))
     });
     let reported = Reported::read(kernel);
-    let passed = reported.tests.iter().filter(|test| test.last == Event::Pass);
+    let passed = reported.tests.iter().filter(|test| test.last == TestEvent::Pass);
     ObservedTests {
         periods: passed
             .filter_map(|it| Some((it.name.clone(), it.times[0]?..=it.times[1]?)))
@@ -114,17 +114,17 @@ impl Reported {
         let mut positions = BTreeMap::new();
         let mut previous = None;
         for Line { event, test, error, file, at } in lines {
-            if event == Event::Uncaught {
+            if event == TestEvent::Uncaught {
                 reported.uncaught.extend(test_output::message_of_error(&error).into_iter().next());
                 continue;
-            } else if event == Event::List {
+            } else if event == TestEvent::List {
                 reported.listed.push(ListedTest { name: test, file });
                 continue;
             }
             let time = at.and_then(|it| it.checked_sub(LocalTime::EPOCH.as_nanos()));
             let time = time.map(WorldTime::from_nanos);
-            let follows_start = previous.replace(event) == Some(Event::Start);
-            reported.may_overlap |= follows_start && event == Event::Start;
+            let follows_start = previous.replace(event) == Some(TestEvent::Start);
+            reported.may_overlap |= follows_start && event == TestEvent::Start;
             let position = *positions.entry(test.clone()).or_insert(reported.tests.len());
             if position == reported.tests.len() {
                 let times = [time; 2];
@@ -133,7 +133,7 @@ impl Reported {
             let known = &mut reported.tests[position];
             known.last = event;
             known.times[1] = time;
-            if event == Event::Fail {
+            if event == TestEvent::Fail {
                 known.error.get_or_insert(error);
             }
         }
@@ -151,7 +151,7 @@ impl Reported {
 
     /// The tests that were not skipped.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
-        let run = self.tests.iter().filter(|it| it.last != Event::Skip || it.error.is_some());
+        let run = self.tests.iter().filter(|it| it.last != TestEvent::Skip || it.error.is_some());
         run.map(|test| test.name.as_str())
     }
 
@@ -163,16 +163,16 @@ impl Reported {
         for ReportedTest { name, last, error, .. } in &self.tests {
             match (last, error) {
                 // The output has this failure under another name, such as that of a hook.
-                (Event::Fail, _) if !failed.is_empty() && !failed.contains(name) => {}
-                (Event::Fail, Some(error)) if error.is_empty() && failed.is_empty() => {
+                (TestEvent::Fail, _) if !failed.is_empty() && !failed.contains(name) => {}
+                (TestEvent::Fail, Some(error)) if error.is_empty() && failed.is_empty() => {
                     add_failure(&mut results, name, test_output::plain_message(output));
                 }
                 (_, Some(error)) => {
                     add_failure(&mut results, name, test_output::message_of_error(error));
                 }
                 _ if known.contains(name) => {}
-                (Event::Start, _) => results.unfinished.push(name.clone()),
-                (Event::Pass, _) => results.passed.push(name.clone()),
+                (TestEvent::Start, _) => results.unfinished.push(name.clone()),
+                (TestEvent::Pass, _) => results.passed.push(name.clone()),
                 _ => results.skipped.push(name.clone()),
             }
         }

@@ -11,7 +11,7 @@ use proptest::sample::select;
 use proptest::strategy::Union;
 use syscalls::Sysno;
 
-use super::program::{Argument, Call, Step, Variable};
+use super::program::{Argument, Call, ProgramPart, Variable};
 
 const MAX_STEPS: usize = 60;
 const MAX_CALLS_OF_CHILD: usize = 6;
@@ -205,13 +205,13 @@ impl Description {
 }
 
 impl Area {
-    pub(super) fn sequences(&self) -> impl Strategy<Value = Vec<Step>> + use<> {
+    pub(super) fn sequences(&self) -> impl Strategy<Value = Vec<ProgramPart>> + use<> {
         let first = Vec::from_iter(self.first.iter().map(|it| it.calls.clone()));
         let any = any_of(&self.then);
-        let child =
-            vec(any.clone(), 0..MAX_CALLS_OF_CHILD).prop_map(|calls| Step::Child(calls.concat()));
-        let step = prop_oneof![19 => any.prop_map(Step::Calls), 1 => child];
+        let child = vec(any.clone(), 0..MAX_CALLS_OF_CHILD)
+            .prop_map(|calls| ProgramPart::Child(calls.concat()));
+        let step = prop_oneof![19 => any.prop_map(ProgramPart::Calls), 1 => child];
         (first, vec(step, 0..MAX_STEPS))
-            .prop_map(|(first, steps)| [vec![Step::Calls(first.concat())], steps].concat())
+            .prop_map(|(first, steps)| [vec![ProgramPart::Calls(first.concat())], steps].concat())
     }
 }

@@ -42,7 +42,7 @@ use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
 use quorate_testing::{need, require};
 
 use self::description::Area;
-use self::program::{Call, OWN_CALLS, Program, Step, paused_process};
+use self::program::{Call, OWN_CALLS, Program, ProgramPart, paused_process};
 use crate::simulated_linux::script_with;
 use crate::{output, run, test, tests};
 
@@ -146,7 +146,8 @@ fn the_other_calls_have_fixed_answers() {
             ));
         }
     }
-    let (program, folder) = (Program::new(&[Step::Calls(calls)]), tempfile::tempdir().unwrap());
+    let (program, folder) =
+        (Program::new(&[ProgramPart::Calls(calls)]), tempfile::tempdir().unwrap());
     let lines = simulated(&install(&program, folder.path()));
     expected.push("STATUS 0".to_owned());
     assert_eq!(Vec::from_iter(lines.iter().map(|line| program.describe(line))), expected);
@@ -163,7 +164,7 @@ fn compare_sequences(area: &Area, setting: Setting) {
     }
 }
 
-fn compare(steps: &[Step], setting: Setting) -> Result<(), TestCaseError> {
+fn compare(steps: &[ProgramPart], setting: Setting) -> Result<(), TestCaseError> {
     let (program, folder) = (Program::new(steps), tempfile::tempdir().unwrap());
     let command = install(&program, folder.path());
     let data = folder.path().join("data");

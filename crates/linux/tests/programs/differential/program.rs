@@ -102,7 +102,7 @@ impl Call {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Step {
+pub(super) enum ProgramPart {
     Calls(Vec<Call>),
     /// A child makes these calls and exits. Its parent waits for that, and does not reap it.
     Child(Vec<Call>),
@@ -163,7 +163,7 @@ impl Variable {
 }
 
 impl Program {
-    pub(super) fn new(steps: &[Step]) -> Program {
+    pub(super) fn new(steps: &[ProgramPart]) -> Program {
         let mut program =
             Program { data: vec![0; (VARIABLES - DATA) as usize], ..Program::default() };
         for _ in 0..VARIABLE_COUNT {
@@ -178,8 +178,8 @@ impl Program {
         program.store(RAX, OWN_ID.address());
         for step in steps {
             match step {
-                Step::Calls(calls) => program.add_calls(calls),
-                Step::Child(calls) => program.add_child(calls),
+                ProgramPart::Calls(calls) => program.add_calls(calls),
+                ProgramPart::Child(calls) => program.add_child(calls),
             }
         }
         program.syscall(Sysno::exit_group, &[Argument::Number(0)]);

@@ -23,7 +23,7 @@ pub(super) trait Invariant {
         Ok(())
     }
 
-    fn on(&mut self, _: Event<'_>, _: &Context<'_>) -> Checked {
+    fn on(&mut self, _: ClusterEvent<'_>, _: &Context<'_>) -> Checked {
         Ok(())
     }
 
@@ -43,7 +43,7 @@ pub(super) struct MemberStep<'a> {
 
 /// Events other than a member's steps. All but the last two concern the node of [`Context::step`].
 #[derive(Clone, Copy)]
-pub(crate) enum Event<'a> {
+pub(crate) enum ClusterEvent<'a> {
     /// The member has started. The shadow is not updated yet; `check` and `inspect` follow.
     Started(&'a MemberNode),
     /// The member refuses to start, for this reason.
@@ -96,7 +96,7 @@ impl<A: Invariant, B: Invariant> Invariant for (A, B) {
     }
 
     #[inline(always)]
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         self.0.on(event, run).and_then(|()| self.1.on(event, run))
     }
 

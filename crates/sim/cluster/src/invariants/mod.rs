@@ -67,7 +67,7 @@ mod tests;
 use std::cell::RefCell;
 use std::sync::Arc;
 
-pub(crate) use invariant_trait::Event;
+pub(crate) use invariant_trait::ClusterEvent;
 use invariant_trait::{Context, Invariant, MemberStep};
 use quorate_engine::{Cause, FileKind, NoiseSeed, Step};
 use quorate_member::DiskQueue;
@@ -192,19 +192,19 @@ impl Invariants {
     pub(crate) fn observe(&mut self, seen: Observation<'_>) -> Checked {
         let member = seen.step.node.index();
         let event = match (seen.step.cause, seen.cluster.node(seen.step.node)) {
-            (_, node) if member >= self.shadow.members.len() => node.map(Event::ClientStep),
+            (_, node) if member >= self.shadow.members.len() => node.map(ClusterEvent::ClientStep),
             (Cause::Crash | Cause::PowerLoss | Cause::Halt, _) => {
                 self.shadow.crash(member);
-                Some(Event::Stopped)
+                Some(ClusterEvent::Stopped)
             }
             (Cause::Replaced, _) => {
                 self.shadow.replace(member);
-                Some(Event::Replaced)
+                Some(ClusterEvent::Replaced)
             }
             (Cause::Damage(files), _) => {
                 self.shadow.damage(member, files);
                 self.shadow.locate_damage(member, seen.cluster.disk(seen.step.node));
-                Some(Event::Damaged)
+                Some(ClusterEvent::Damaged)
             }
             (_, Some(ClusterNode::Member(node))) => return self.observe_member(seen, node),
             // The member did not start, so nothing has changed.
@@ -213,7 +213,7 @@ impl Invariants {
         event.map_or(Ok(()), |event| self.on(event, seen))
     }
 
-    pub(crate) fn on(&self, event: Event<'_>, seen: Observation<'_>) -> Checked {
+    pub(crate) fn on(&self, event: ClusterEvent<'_>, seen: Observation<'_>) -> Checked {
         self.all.borrow_mut().on(event, &self.context(seen))
     }
 
@@ -223,7 +223,7 @@ impl Invariants {
     }
 
     /// All changes of keys that the reference model has derived from the committed log.
-    pub(crate) fn committed_changes(&self) -> Vec<quorate_mvcc::Event> {
+    pub(crate) fn committed_changes(&self) -> Vec<quorate_mvcc::ChangeEvent> {
         self.all.borrow().model().expect("AsDocumented keeps the model").events.clone()
     }
 
@@ -237,7 +237,7 @@ impl Invariants {
         let (member, disk) = (step.node.index(), seen.cluster.disk(step.node));
         match step.cause {
             Cause::Boot { .. } => {
-                self.on(Event::Started(node), seen)?;
+                self.on(ClusterEvent::Started(node), seen)?;
                 let recovered = self.shadow.recovered(member, &node.member, disk)?;
                 check_recovery(&self.shadow, member, &recovered)?;
                 self.shadow.boot(member, recovered, log_is_durable(disk));

@@ -12,7 +12,7 @@ use quorate_history::{self as history, EtcdOp, EventKind, Op, Step};
 use quorate_mvcc::{LeaseId, Revision};
 
 use crate::check_exceptions::{Exception, Exceptions};
-use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
 use crate::nodes::{ClusterNode, LostKey};
 
 pub(super) const NAME: &str = "PlaceKept";
@@ -22,8 +22,8 @@ pub(super) const STATEMENT: &str = "a client keeps its lock or its place in the 
 pub(super) struct PlaceKept;
 
 impl Invariant for PlaceKept {
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
-        let Event::ClientStep(ClusterNode::Locker(locker)) = event else { return Ok(()) };
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
+        let ClusterEvent::ClientStep(ClusterNode::Locker(locker)) = event else { return Ok(()) };
         let Some(loss) = &locker.loss else { return Ok(()) };
         let members = run.cluster.members().map(|(node, member, _)| {
             (node, member.store().revision(), member.store().leases().get(loss.lease).is_some())

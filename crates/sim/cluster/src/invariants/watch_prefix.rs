@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorate_member::StreamRequest;
 use quorate_mvcc::{
-    CancelReason, Event, EventKind, Revision, StreamId, WatchId, WatchNews, WatchRequest,
+    CancelReason, ChangeEvent, EventKind, Revision, StreamId, WatchId, WatchNews, WatchRequest,
     WatchResponse, Watches,
 };
 use quorate_oracle::etcd_model::{Model, contains};
@@ -33,7 +33,7 @@ struct WatchState {
     /// The watch was sent all events before this revision.
     next: Revision,
     /// The events of a fragmented response so far.
-    part: Vec<Event>,
+    part: Vec<ChangeEvent>,
 }
 
 impl WatchPrefix {
@@ -73,7 +73,7 @@ impl WatchPrefix {
         member: usize,
         stream: StreamId,
         response: &WatchResponse,
-        all_events: &[Event],
+        all_events: &[ChangeEvent],
         compacted: &[Revision],
     ) -> Checked {
         if response.news == WatchNews::Created {
@@ -102,7 +102,12 @@ impl WatchPrefix {
     }
 
     /// No watch's position is past an event that it was not sent.
-    fn check_positions(&mut self, member: usize, open: &Watches, all_events: &[Event]) -> Checked {
+    fn check_positions(
+        &mut self,
+        member: usize,
+        open: &Watches,
+        all_events: &[ChangeEvent],
+    ) -> Checked {
         for ((stream, watch), watched) in &mut self.watches {
             let Some(position) = open.position(*stream, *watch) else { continue };
             let through = Revision(position.0 - 1);
@@ -122,7 +127,7 @@ impl WatchPrefix {
 }
 
 impl WatchState {
-    fn wants(&self, event: &Event) -> bool {
+    fn wants(&self, event: &ChangeEvent) -> bool {
         let WatchRequest { key, range_end, no_put, no_delete, .. } = &self.request;
         contains((key, range_end), &event.kv.key)
             && !(if event.kind == EventKind::Put { *no_put } else { *no_delete })
@@ -131,9 +136,9 @@ impl WatchState {
     /// The events up to a revision that the watch has yet to receive.
     fn expected<'a>(
         &self,
-        all_events: &'a [Event],
+        all_events: &'a [ChangeEvent],
         through: Revision,
-    ) -> impl Iterator<Item = &'a Event> {
+    ) -> impl Iterator<Item = &'a ChangeEvent> {
         let unsent =
             &all_events[all_events.partition_point(|event| event.kv.mod_revision < self.next)..];
         let due = unsent.iter().take_while(move |event| event.kv.mod_revision <= through);
@@ -143,14 +148,14 @@ impl WatchState {
     fn take_response(
         &mut self,
         response: &WatchResponse,
-        all_events: &[Event],
+        all_events: &[ChangeEvent],
         compacted: &[Revision],
         who: &dyn Fn() -> String,
     ) -> Checked {
         match &response.news {
             WatchNews::Created => unreachable!("it was seen to"),
             WatchNews::Events { events, is_fragment } => {
-                self.part.extend(events.iter().map(|event| Event::clone(event)));
+                self.part.extend(events.iter().map(|event| ChangeEvent::clone(event)));
                 if *is_fragment {
                     return Ok(());
                 }
@@ -233,7 +238,7 @@ impl WatchState {
     }
 }
 
-fn list(events: &[Event]) -> String {
+fn list(events: &[ChangeEvent]) -> String {
     let names = events.iter().map(|event| {
         let sign = if event.kind == EventKind::Put { '+' } else { '-' };
         let key = String::from_utf8_lossy(&event.kv.key);
@@ -253,22 +258,22 @@ mod tests {
 
     const STREAM: StreamId = StreamId(4);
 
-    fn put(revision: i64, key: &'static str, before: i64) -> Event {
+    fn put(revision: i64, key: &'static str, before: i64) -> ChangeEvent {
         let kv = |revision| KeyValue {
             key: key.into(),
             mod_revision: Revision(revision),
             ..KeyValue::default()
         };
         let prev_kv = (before > 0).then(|| kv(before));
-        Event { kind: EventKind::Put, kv: kv(revision), prev_kv }
+        ChangeEvent { kind: EventKind::Put, kv: kv(revision), prev_kv }
     }
 
     /// Revisions 2 to 5: a, then a and b at once, then c, then a.
-    fn all_events() -> Vec<Event> {
+    fn all_events() -> Vec<ChangeEvent> {
         vec![put(2, "a", 0), put(3, "a", 2), put(3, "b", 0), put(4, "c", 0), put(5, "a", 3)]
     }
 
-    fn events(events: &[Event]) -> WatchNews {
+    fn events(events: &[ChangeEvent]) -> WatchNews {
         let events = events.iter().cloned().map(Arc::new).collect();
         WatchNews::Events { events, is_fragment: false }
     }

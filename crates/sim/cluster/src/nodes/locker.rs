@@ -15,7 +15,7 @@ use quorate_engine::{Input, Nanos, NodeId, TimerId};
 use quorate_history::{
     ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, OperationId, Time,
 };
-use quorate_member::recipes::{Acquisition, Departure, LockKey, Observation, Step, proclaim};
+use quorate_member::recipes::{Acquisition, Departure, LockKey, Observation, RecipeStep, proclaim};
 use quorate_member::{
     Error, LeaseRequest, Request, Response, ResponseBody, StreamRequest, StreamResponse,
 };
@@ -284,14 +284,14 @@ impl LockerNode {
                 self.request(Request::Lease(LeaseRequest::Grant { id, ttl }), run, io);
             }
             TurnState::Acquiring(acquisition) => match acquisition.next() {
-                Step::Ask(request) => self.request(request, run, io),
-                Step::Wait(watch) => {
+                RecipeStep::Ask(request) => self.request(request, run, io),
+                RecipeStep::Wait(watch) => {
                     io.mark("lock-waited-for");
                     self.waited_for = Some(watch.key.clone());
                     self.wait(watch, run, io);
                 }
-                Step::Done(Ok(place)) => self.hold(place, run, io),
-                Step::Done(Err(error)) => {
+                RecipeStep::Done(Ok(place)) => self.hold(place, run, io),
+                RecipeStep::Done(Err(error)) => {
                     io.mark("lock-lost-in-the-row");
                     let operation = self.operation.take().expect("a Lock is pending");
                     run.recorder.fail(world_time(io.now()), operation, error.to_string());
@@ -303,9 +303,9 @@ impl LockerNode {
                 None => self.end_turn(run, io),
             },
             TurnState::Releasing(departure) => match departure.next() {
-                Step::Ask(request) => self.request(request, run, io),
-                Step::Wait(_) => unreachable!("a release needs no watch"),
-                Step::Done(result) => {
+                RecipeStep::Ask(request) => self.request(request, run, io),
+                RecipeStep::Wait(_) => unreachable!("a release needs no watch"),
+                RecipeStep::Done(result) => {
                     let operation = self.operation.take().expect("an Unlock is pending");
                     let now = world_time(io.now());
                     match result {
@@ -323,9 +323,9 @@ impl LockerNode {
                 }
             },
             TurnState::Observing(observation) => match observation.next() {
-                Step::Ask(request) => self.request(request, run, io),
-                Step::Wait(watch) => self.wait(watch, run, io),
-                Step::Done(_) => self.rest(BACKOFF, io),
+                RecipeStep::Ask(request) => self.request(request, run, io),
+                RecipeStep::Wait(watch) => self.wait(watch, run, io),
+                RecipeStep::Done(_) => self.rest(BACKOFF, io),
             },
         }
     }
@@ -384,7 +384,7 @@ impl LockerNode {
             TurnState::Granting => self.compete(run, io),
             TurnState::Acquiring(acquisition) => {
                 acquisition.answered(result);
-                if let Step::Done(Err(_)) = acquisition.next() {
+                if let RecipeStep::Done(Err(_)) = acquisition.next() {
                     self.loss = loss(acquisition.key());
                 }
             }

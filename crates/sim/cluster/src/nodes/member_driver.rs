@@ -95,7 +95,7 @@ pub(crate) struct Activity {
     /// The request with which the step began.
     pub(crate) call: Option<Arc<Call>>,
     /// The Raft message with which the step began.
-    pub(crate) received: Option<trace::Event>,
+    pub(crate) received: Option<trace::ServerEvent>,
     /// The Raft messages sent, with their receivers.
     pub(crate) sent: Vec<(ServerId, trace::Message)>,
     /// Those of `sent` that carry entries.
@@ -365,7 +365,7 @@ impl MemberNode {
                 if let PeerMessage::Raft { message, .. } = &message {
                     let from = to_node(message.from).0;
                     let (message, detail) = raft_to_spec_messages::to_trace(message);
-                    self.activity.received = Some(trace::Event::Receive { from, message });
+                    self.activity.received = Some(trace::ServerEvent::Receive { from, message });
                     self.activity.details.0 = detail;
                 }
                 if let PeerMessage::Ask { from, term: term @ Term(1..), ticket, .. } = message {

@@ -16,7 +16,7 @@ use crate::nodes::{to_watch, to_watch_event};
 pub(super) const CLIENT: ClientId = ClientId(1_000_001);
 
 /// Appends a watch of all keys that receives `changes` at the end of the run.
-pub(super) fn append(history: &History, changes: &[mvcc::Event], end: Nanos) -> History {
+pub(super) fn append(history: &History, changes: &[mvcc::ChangeEvent], end: Nanos) -> History {
     let request = WatchRequest {
         key: "\0".into(),
         range_end: "\0".into(),

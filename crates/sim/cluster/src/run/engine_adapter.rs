@@ -21,7 +21,7 @@ use super::state_at_step::RewindRequest;
 use super::steering::Steering;
 use super::{Stopped, altered_entries};
 use crate::check_exceptions::Exception;
-use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
+use crate::invariants::{ClusterEvent, Invariants, Observation, ShadowCluster};
 use crate::nodes::held_states::Pairs;
 use crate::nodes::state_features::StatesByRole;
 use crate::nodes::step_descriptions::{self, MemberState};
@@ -166,7 +166,7 @@ impl Cluster {
     }
 
     /// Passes an event between two steps to the invariants.
-    pub(super) fn check(world: &World<Cluster>, event: Event<'_>) -> Result<(), Stopped> {
+    pub(super) fn check(world: &World<Cluster>, event: ClusterEvent<'_>) -> Result<(), Stopped> {
         let (system, step) = (world.system(), world.last_step().expect("members have started"));
         let history = system.shared.recorder.events();
         let seen = Observation { step: &step, cluster: &world.view(), history };
@@ -428,7 +428,7 @@ impl System for Cluster {
         if matches!(step.cause, Cause::Boot { .. })
             && let Some(reason) = self.refusals.get(&step.node)
         {
-            self.invariants.on(Event::Refused(reason), seen)?;
+            self.invariants.on(ClusterEvent::Refused(reason), seen)?;
         }
         self.invariants.observe(seen)
     }

@@ -161,7 +161,7 @@ fn run_phases(world: &mut World<Cluster>) -> Option<Failure> {
             }
             return Ok(Some(liveness_failure(world.now().since(healed), missing)));
         }
-        Cluster::check(world, invariants::Event::End)?;
+        Cluster::check(world, invariants::ClusterEvent::End)?;
         let invariant = invariants::store::corruption_alarm::NAME;
         let unnoticed = corruption_phase::run(world, schedule)?;
         Ok(unnoticed.map(|symptom| from_breach(Breach { invariant, symptom: symptom.into() })))

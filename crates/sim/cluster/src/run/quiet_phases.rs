@@ -21,7 +21,7 @@ use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
 use super::member_progress::{leader, missing_at_members, running};
 use crate::check_exceptions::Exception;
-use crate::invariants::Event;
+use crate::invariants::ClusterEvent;
 use crate::invariants::store::frees_space;
 use crate::nodes::{ClusterNode, MemberNode, to_raft_id};
 use crate::run_phase::Phase;
@@ -117,7 +117,7 @@ fn wait_until_at_rest(
         Some(missing)
     })?;
     if missing.is_none() {
-        Cluster::check(world, Event::AtRest)?;
+        Cluster::check(world, ClusterEvent::AtRest)?;
     }
     Ok(missing)
 }

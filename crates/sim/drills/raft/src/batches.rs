@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use quorate_drill_kit::verdict::same;
 use quorate_drill_kit::{Breach, Checked, Drill};
-use quorate_raft::{AppendOutcome, Body, Effect, Event, NodeId, Role, Term, TimerKind};
+use quorate_raft::{AppendOutcome, Body, Effect, NodeId, RaftEvent, Role, Term, TimerKind};
 
 use crate::harness::{Node, PlainLog};
 use crate::setting::Setting;
@@ -40,14 +40,14 @@ pub(crate) fn compare(drill: &mut Drill, mut node: Node, setting: &Setting) -> C
         let (last_term, last) = node.log.end();
         let is_unwritten = twin.log.end() != node.log.end();
         // A notice is handed out first, so polling it leaves a write in the queue.
-        let notice = drill.one_in(2).then(|| Event::Propose { sizes: 0.into() });
+        let notice = drill.one_in(2).then(|| RaftEvent::Propose { sizes: 0.into() });
         for event in [Some(event), notice].into_iter().flatten() {
             twin.handle(event.clone())?;
             node.handle(event)?;
             let new = node.drain()?;
             // The twin's timer may fire before its driver learns that it was set again.
             if new.contains(&Effect::SetTimer(TimerKind::Election)) && drill.one_in(2) {
-                twin.handle(Event::Timer(TimerKind::Election))?;
+                twin.handle(RaftEvent::Timer(TimerKind::Election))?;
             }
             effects.extend(new);
         }
@@ -68,14 +68,14 @@ pub(crate) fn compare(drill: &mut Drill, mut node: Node, setting: &Setting) -> C
     same("state-after-batch", finish(&mut twin, twins_effects)?, finish(&mut node, effects)?)
 }
 
-fn draw_event(drill: &mut Drill, node: &Node, setting: &Setting) -> Event {
+fn draw_event(drill: &mut Drill, node: &Node, setting: &Setting) -> RaftEvent {
     if node.leads() == drill.one_in(4) {
         return events::of_leader(drill, node, setting);
     }
     let from = events::peer(drill, node, setting);
     match events::local(drill, node, setting, from) {
         // These refer to effects that the twin may not have handed out.
-        Event::Timer(_) | Event::Compact { .. } => events::of_election(drill, node, from),
+        RaftEvent::Timer(_) | RaftEvent::Compact { .. } => events::of_election(drill, node, from),
         event => event,
     }
 }

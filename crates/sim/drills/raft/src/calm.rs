@@ -3,7 +3,7 @@
 
 use quorate_drill_kit::verdict::at_most;
 use quorate_drill_kit::{Breach, Checked, Drill};
-use quorate_raft::{Event, LogIndex, NodeId, Options, ReadId, Term, TimerKind};
+use quorate_raft::{LogIndex, NodeId, Options, RaftEvent, ReadId, Term, TimerKind};
 
 use crate::cluster::{Cluster, Costs, ELECTION_MS};
 use crate::group_rules::{is_majority, members};
@@ -138,7 +138,7 @@ fn draw_follower(drill: &mut Drill, leader: &Node) -> Option<NodeId> {
 
 fn propose(cluster: &mut Cluster, drill: &mut Drill, leader: usize, entries: u64) -> Checked {
     let sizes = vec![cluster.setting.unit as u32; entries as usize].into();
-    cluster.step(drill, leader, &Event::Propose { sizes })
+    cluster.step(drill, leader, &RaftEvent::Propose { sizes })
 }
 
 /// Without a loss, writes and reads need no timer, and their traffic is proportional to them.
@@ -158,7 +158,7 @@ fn serve_load(cluster: &mut Cluster, drill: &mut Drill, leader: usize) -> Checke
     propose(cluster, drill, leader, entries)?;
     for _ in 0..reads {
         let at = cluster.position(drill.pick(&group));
-        let read = Event::Read(ReadId(drill.next_u64()));
+        let read = RaftEvent::Read(ReadId(drill.next_u64()));
         cluster.step(drill, at, &read)?;
     }
     cluster.settle(drill)?;
@@ -211,7 +211,7 @@ fn catch_up(cluster: &mut Cluster, drill: &mut Drill, leader: usize) -> Checked 
 
     let snapshot = LogIndex(cluster.nodes[leader].applied);
     let through = LogIndex(snapshot.0.saturating_sub(drill.within(0..=2 * entries)));
-    for event in [Event::Unreachable(laggard), Event::Compact { snapshot, through }] {
+    for event in [RaftEvent::Unreachable(laggard), RaftEvent::Compact { snapshot, through }] {
         if drill.one_in(3) {
             drill.note(|| format!("the leader {}", phrases::event(&event)));
             cluster.step(drill, leader, &event)?;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use quorate_drill_kit::{Breach, Checked, Drill};
-use quorate_raft::{AppendOutcome, Body, Effect, Event, Message, NodeId, TimerKind};
+use quorate_raft::{AppendOutcome, Body, Effect, Message, NodeId, RaftEvent, TimerKind};
 
 use crate::group_rules::is_quorum;
 use crate::harness::{Node, Safety};
@@ -31,7 +31,7 @@ pub(crate) struct Cluster {
     /// A member whose writes do not complete.
     pub(crate) stalled: Option<usize>,
     /// What the transports have yet to report of snapshots.
-    pub(crate) reports: Vec<(usize, Event)>,
+    pub(crate) reports: Vec<(usize, RaftEvent)>,
     pub(crate) costs: Costs,
 }
 
@@ -90,17 +90,17 @@ impl Cluster {
         self.drain(at)
     }
 
-    pub(crate) fn step(&mut self, drill: &mut Drill, at: usize, event: &Event) -> Checked {
+    pub(crate) fn step(&mut self, drill: &mut Drill, at: usize, event: &RaftEvent) -> Checked {
         if !self.nodes[at].is_up() {
             return Ok(());
         }
         self.handle(drill, at, event).map_err(|it| phrases::locate(it, &self.nodes[at], event))
     }
 
-    fn handle(&mut self, drill: &mut Drill, at: usize, event: &Event) -> Checked {
+    fn handle(&mut self, drill: &mut Drill, at: usize, event: &RaftEvent) -> Checked {
         match *event {
-            Event::Read(id) | Event::LeaseRead { id, .. } => self.safety.read_began(id),
-            Event::Compact { .. } => self.drain(at)?,
+            RaftEvent::Read(id) | RaftEvent::LeaseRead { id, .. } => self.safety.read_began(id),
+            RaftEvent::Compact { .. } => self.drain(at)?,
             _ => {}
         }
         let node = &mut self.nodes[at];
@@ -160,7 +160,7 @@ impl Cluster {
         if timer == TimerKind::Election {
             self.wait_until(drill, since + ELECTION_MS);
         }
-        self.step(drill, at, &Event::Timer(timer))
+        self.step(drill, at, &RaftEvent::Timer(timer))
     }
 
     /// Lets the election timeouts of all that do not lead pass, and then one member's jitter.
@@ -182,13 +182,13 @@ impl Cluster {
         delivered: bool,
     ) -> Checked {
         if let Message { from, to, body: Body::Snapshot(_), .. } = message {
-            self.reports.push((self.position(from), Event::SnapshotReport { to, delivered }));
+            self.reports.push((self.position(from), RaftEvent::SnapshotReport { to, delivered }));
         }
         if !delivered {
             self.strays.push(message);
             return Ok(());
         }
-        self.step(drill, self.position(message.to), &Event::Message(message))
+        self.step(drill, self.position(message.to), &RaftEvent::Message(message))
     }
 
     /// Delivers up to so many messages, and completes writes whenever the network is empty.

@@ -5,7 +5,7 @@
 
 use quorate_drill_kit::{Checked, Drill};
 use quorate_raft::{
-    AppendOutcome, Body, Effect, Event, LogIndex, Message, Raft, ReadId, TimerKind,
+    AppendOutcome, Body, Effect, LogIndex, Message, Raft, RaftEvent, ReadId, TimerKind,
 };
 
 use crate::harness::Node;
@@ -24,15 +24,15 @@ pub(crate) fn run(drill: &mut Drill, leader: &Node) -> Checked {
     drill.note(|| format!("n{} leads for {} heartbeats", leader.id, beats * TURNS));
     for turn in 0..TURNS {
         for _ in 1..beats {
-            raft.handle(Event::Timer(TimerKind::Heartbeat));
+            raft.handle(RaftEvent::Timer(TimerKind::Heartbeat));
             while raft.poll().is_some() {}
         }
-        serve(&mut raft, Event::Timer(TimerKind::Heartbeat));
-        serve(&mut raft, Event::Timer(TimerKind::Election));
+        serve(&mut raft, RaftEvent::Timer(TimerKind::Heartbeat));
+        serve(&mut raft, RaftEvent::Timer(TimerKind::Election));
         let entries = if turn == 1 { burst } else { 1 };
         let last = LogIndex(raft.commit().0 + entries as u64);
-        let (sent, _) = serve(&mut raft, Event::Propose { sizes: vec![0; entries].into() });
-        let (_, index) = serve(&mut raft, Event::Read(ReadId(turn)));
+        let (sent, _) = serve(&mut raft, RaftEvent::Propose { sizes: vec![0; entries].into() });
+        let (_, index) = serve(&mut raft, RaftEvent::Read(ReadId(turn)));
         let is_served = index >= Some(last) && sent <= 2 * entries * raft.view().progress.len();
         ensure!(
             is_served,
@@ -45,7 +45,7 @@ pub(crate) fn run(drill: &mut Drill, leader: &Node) -> Checked {
 }
 
 /// Returns how many entries were sent, and the index of a read that was answered.
-fn serve(raft: &mut Raft, event: Event) -> (usize, Option<LogIndex>) {
+fn serve(raft: &mut Raft, event: RaftEvent) -> (usize, Option<LogIndex>) {
     let mut sent = 0;
     let mut read_index = None;
     raft.handle(event);
@@ -53,7 +53,7 @@ fn serve(raft: &mut Raft, event: Event) -> (usize, Option<LogIndex>) {
     for _ in 0..MAX_EFFECTS {
         match raft.poll() {
             None => break,
-            Some(Effect::Persist { id, .. }) => raft.handle(Event::Persisted(id)),
+            Some(Effect::Persist { id, .. }) => raft.handle(RaftEvent::Persisted(id)),
             Some(Effect::ReadReady { index, .. }) => read_index = Some(index),
             Some(Effect::Send { message: Message { from, to, term, body }, .. }) => {
                 let body = match body {
@@ -65,7 +65,7 @@ fn serve(raft: &mut Raft, event: Event) -> (usize, Option<LogIndex>) {
                     }
                     _ => continue,
                 };
-                raft.handle(Event::Message(Message { from: to, to: from, term, body }));
+                raft.handle(RaftEvent::Message(Message { from: to, to: from, term, body }));
             }
             Some(_) => {}
         }

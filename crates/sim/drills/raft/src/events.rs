@@ -2,7 +2,7 @@
 
 use quorate_drill_kit::{Checked, Drill};
 use quorate_raft::{
-    AppendOutcome, Body, EntryMeta, Event, LogIndex, Message, NodeId, ReadId, Role, Round,
+    AppendOutcome, Body, EntryMeta, LogIndex, Message, NodeId, RaftEvent, ReadId, Role, Round,
     Snapshot, Term, TimerKind,
 };
 
@@ -16,31 +16,31 @@ const MAX_LEAP: u64 = 1 << 48;
 
 /// An event of the member's own machine: of a client, an operator, the disk or the transport.
 /// If it is about another member, that is `to`.
-pub(crate) fn local(drill: &mut Drill, node: &Node, setting: &Setting, to: NodeId) -> Event {
+pub(crate) fn local(drill: &mut Drill, node: &Node, setting: &Setting, to: NodeId) -> RaftEvent {
     let id = ReadId(drill.next_u64());
     match drill.within(0..=21) {
-        0 | 1 => Event::Read(id),
+        0 | 1 => RaftEvent::Read(id),
         2 | 3 => {
             let term = Term(node.raft().term().0.saturating_sub(u64::from(drill.one_in(5))));
             let number = drill.around(node.confirmed.map_or(0, |it| it.number));
-            Event::LeaseRead { id, round: Round { term, number } }
+            RaftEvent::LeaseRead { id, round: Round { term, number } }
         }
         4..=7 => {
             let change = draw_change(drill, node.log.group(), &setting.ids);
-            Event::ProposeChange { change, size: setting.draw_size(drill) }
+            RaftEvent::ProposeChange { change, size: setting.draw_size(drill) }
         }
-        8 => Event::Transfer { to },
-        9 => Event::Unreachable(to),
-        10 => Event::SnapshotReport { to, delivered: drill.one_in(2) },
+        8 => RaftEvent::Transfer { to },
+        9 => RaftEvent::Unreachable(to),
+        10 => RaftEvent::SnapshotReport { to, delivered: drill.one_in(2) },
         11..=13 => {
             let snapshot = node.applied.saturating_sub(drill.within(0..=1));
             let through = snapshot.saturating_sub(drill.pick(&[0, 0, 1, 3]));
-            Event::Compact { snapshot: LogIndex(snapshot), through: LogIndex(through) }
+            RaftEvent::Compact { snapshot: LogIndex(snapshot), through: LogIndex(through) }
         }
-        14..=16 => Event::Timer(TimerKind::Heartbeat),
+        14..=16 => RaftEvent::Timer(TimerKind::Heartbeat),
         _ => {
             let sizes = (0..drill.within(0..=4)).map(|_| setting.draw_size(drill)).collect();
-            Event::Propose { sizes }
+            RaftEvent::Propose { sizes }
         }
     }
 }
@@ -78,7 +78,7 @@ fn near(drill: &mut Drill, number: u64) -> u64 {
 }
 
 /// A message of a candidate or a voter.
-pub(crate) fn of_election(drill: &mut Drill, node: &Node, from: NodeId) -> Event {
+pub(crate) fn of_election(drill: &mut Drill, node: &Node, from: NodeId) -> RaftEvent {
     let raft = node.raft();
     let mut last_index = drill.pick(&[raft.commit(), LogIndex(node.log.last())]);
     let mut last_term = node.log.term(last_index.0);
@@ -101,7 +101,7 @@ pub(crate) fn of_election(drill: &mut Drill, node: &Node, from: NodeId) -> Event
             Body::PreVote { last_index, last_term, priority }
         }
     };
-    Event::Message(Message { from, to: node.id, term, body })
+    RaftEvent::Message(Message { from, to: node.id, term, body })
 }
 
 /// An answer or a request for a leader.
@@ -110,7 +110,7 @@ pub(crate) fn of_follower(
     node: &Node,
     promises: &Promises,
     from: NodeId,
-) -> Event {
+) -> RaftEvent {
     let leader = promises.leader.as_ref().expect("the member leads");
     let raft = node.raft();
     let marks = leader.link(from).map(|it| [it.acknowledged, it.traffic.previous, it.traffic.sent]);
@@ -138,11 +138,11 @@ pub(crate) fn of_follower(
         _ => Body::AppendReply(AppendOutcome::Accepted { matched: index }),
     };
     let term = Term(raft.term().0 - u64::from(drill.one_in(16)));
-    Event::Message(Message { from, to: node.id, term, body })
+    RaftEvent::Message(Message { from, to: node.id, term, body })
 }
 
 /// A message of a leader that has the member's committed entries, and some of its others.
-pub(crate) fn of_leader(drill: &mut Drill, node: &Node, setting: &Setting) -> Event {
+pub(crate) fn of_leader(drill: &mut Drill, node: &Node, setting: &Setting) -> RaftEvent {
     let log = &node.log;
     let raft = node.raft();
     let committed = raft.commit().0;
@@ -201,5 +201,5 @@ pub(crate) fn of_leader(drill: &mut Drill, node: &Node, setting: &Setting) -> Ev
         term.0 = raft.term().0 - 1;
     }
     let from = known.unwrap_or_else(|| peer(drill, node, setting));
-    Event::Message(Message { from, to: node.id, term, body })
+    RaftEvent::Message(Message { from, to: node.id, term, body })
 }

@@ -1,12 +1,12 @@
 //! Events in plain words, for the report of a failure. `4/2` is the entry at index 4, of term 2.
 
 use quorate_drill_kit::Breach;
-use quorate_raft::{AppendOutcome, Body, Event, Message, Options};
+use quorate_raft::{AppendOutcome, Body, Message, Options, RaftEvent};
 
 use crate::harness::{Disk, Node};
 
 /// Adds which member failed, and at what.
-pub(crate) fn locate(mut breach: Breach, node: &Node, cause: &Event) -> Breach {
+pub(crate) fn locate(mut breach: Breach, node: &Node, cause: &RaftEvent) -> Breach {
     breach.text += &format!("\nwhen n{} {}", node.id, event(cause));
     if node.leads() {
         breach.text += &format!("\n{}", limits(&node.options));
@@ -27,25 +27,25 @@ fn limits(options: &Options) -> String {
 }
 
 /// What follows the name of the member that handles it.
-pub(crate) fn event(event: &Event) -> String {
+pub(crate) fn event(event: &RaftEvent) -> String {
     match event {
-        Event::Message(it) => format!("gets {}", message(it)),
-        Event::Propose { sizes } => {
+        RaftEvent::Message(it) => format!("gets {}", message(it)),
+        RaftEvent::Propose { sizes } => {
             let bytes: u64 = sizes.iter().copied().map(u64::from).sum();
             format!("is asked to append {} entries, {bytes} bytes in all", sizes.len())
         }
-        Event::ProposeChange { change, .. } => format!("is asked to {change}"),
-        Event::Persisted(id) => format!("learns that write {} is durable", id.sequence),
-        Event::Read(_) => "is asked to read".into(),
-        Event::LeaseRead { round, .. } => {
+        RaftEvent::ProposeChange { change, .. } => format!("is asked to {change}"),
+        RaftEvent::Persisted(id) => format!("learns that write {} is durable", id.sequence),
+        RaftEvent::Read(_) => "is asked to read".into(),
+        RaftEvent::LeaseRead { round, .. } => {
             format!("is asked to read by round {}/{}", round.number, round.term)
         }
-        Event::Timer(kind) => format!("has its {kind:?} timer fire").to_lowercase(),
-        Event::Transfer { to } => format!("is asked to hand over to n{to}"),
-        Event::Unreachable(to) => format!("cannot reach n{to}"),
-        Event::SnapshotReport { to, delivered: true } => format!("has sent n{to} a snapshot"),
-        Event::SnapshotReport { to, .. } => format!("has failed to send n{to} a snapshot"),
-        Event::Compact { snapshot, through } => {
+        RaftEvent::Timer(kind) => format!("has its {kind:?} timer fire").to_lowercase(),
+        RaftEvent::Transfer { to } => format!("is asked to hand over to n{to}"),
+        RaftEvent::Unreachable(to) => format!("cannot reach n{to}"),
+        RaftEvent::SnapshotReport { to, delivered: true } => format!("has sent n{to} a snapshot"),
+        RaftEvent::SnapshotReport { to, .. } => format!("has failed to send n{to} a snapshot"),
+        RaftEvent::Compact { snapshot, through } => {
             format!("takes snapshot {snapshot}, and compacts up to {through}")
         }
     }

@@ -6,7 +6,8 @@
 use quorate_drill_kit::verdict::same;
 use quorate_drill_kit::{Checked, Drill};
 use quorate_raft::{
-    Body, Change, Configuration, Event, MembershipChange, Message, NodeId, Raft, ReadId, TimerKind,
+    Body, Change, Configuration, MembershipChange, Message, NodeId, Raft, RaftEvent, ReadId,
+    TimerKind,
 };
 
 use crate::cluster::Cluster;
@@ -52,7 +53,7 @@ impl StandIn {
                 match self.node.confirmed {
                     Some(round) if transfer != self.node.raft().view().transfer => {
                         let id = ReadId(drill.next_u64());
-                        self.tell(drill, &Event::LeaseRead { id, round })
+                        self.tell(drill, &RaftEvent::LeaseRead { id, round })
                     }
                     _ => Ok(()),
                 }
@@ -60,35 +61,38 @@ impl StandIn {
         }
     }
 
-    fn draw_event(&self, drill: &mut Drill, setting: &Setting) -> Event {
+    fn draw_event(&self, drill: &mut Drill, setting: &Setting) -> RaftEvent {
         let node = &self.node;
         let from = if !drill.one_in(3) { self.partner } else { events::peer(drill, node, setting) };
         let has_timed_out = node.timer(TimerKind::Election).is_none();
         match (node.leads(), drill.below(25)) {
-            (true, 0) | (false, 0..=4) if !has_timed_out => Event::Timer(TimerKind::Election),
-            (true, 1 | 2) if node.log.group().auto_leave => Event::Transfer { to: from },
+            (true, 0) | (false, 0..=4) if !has_timed_out => RaftEvent::Timer(TimerKind::Election),
+            (true, 1 | 2) if node.log.group().auto_leave => RaftEvent::Transfer { to: from },
             (true, 1..=9) | (false, 5 | 6) => events::local(drill, node, setting, from),
-            (true, 10) => Event::SnapshotReport { to: from, delivered: drill.one_in(2) },
+            (true, 10) => RaftEvent::SnapshotReport { to: from, delivered: drill.one_in(2) },
             (true, 11..=22) => events::of_follower(drill, node, &self.promises, from),
             (true, 23) if drill.one_in(2) => {
                 let kind = if drill.one_in(3) { Change::Remove } else { Change::AddLearner };
-                Event::ProposeChange { change: MembershipChange::single(kind(node.id)), size: 0 }
+                RaftEvent::ProposeChange {
+                    change: MembershipChange::single(kind(node.id)),
+                    size: 0,
+                }
             }
             (true, 23) if drill.one_in(2) => events::of_leader(drill, node, setting),
-            (false, 0..=7) => Event::Timer(TimerKind::Jitter),
+            (false, 0..=7) => RaftEvent::Timer(TimerKind::Jitter),
             (false, 8..=12) => events::of_leader(drill, node, setting),
             _ => events::of_election(drill, node, from),
         }
     }
 
-    fn tell(&mut self, drill: &mut Drill, event: &Event) -> Checked {
+    fn tell(&mut self, drill: &mut Drill, event: &RaftEvent) -> Checked {
         drill.note(|| format!("the copy {}", phrases::event(event)));
         self.handle(drill, event)
     }
 
-    fn handle(&mut self, drill: &mut Drill, event: &Event) -> Checked {
+    fn handle(&mut self, drill: &mut Drill, event: &RaftEvent) -> Checked {
         // A candidate's requests leave, and can be answered, only once its vote is on the disk.
-        if let Event::Message(Message { body: Body::RequestVoteReply { .. }, .. }) = event {
+        if let RaftEvent::Message(Message { body: Body::RequestVoteReply { .. }, .. }) = event {
             self.node.sync(usize::MAX)?;
         }
         self.node.outbox.clear();
@@ -102,20 +106,20 @@ impl StandIn {
         let mut cycle = vec![self.draw_event(drill, setting)];
         let mut times = FEW_REPEATS;
         if !leads {
-            cycle.extend([TimerKind::Election, TimerKind::Jitter].map(Event::Timer));
+            cycle.extend([TimerKind::Election, TimerKind::Jitter].map(RaftEvent::Timer));
         } else if drill.one_in(4) {
             times = drill.magnitude(FEW_REPEATS..=MAX_REPEATS);
         } else {
-            cycle.extend(self.node.raft().view().transfer.map(|to| Event::Transfer { to }));
+            cycle.extend(self.node.raft().view().transfer.map(|to| RaftEvent::Transfer { to }));
             cycle.push(events::of_follower(drill, &self.node, &self.promises, self.partner));
-            cycle.push(Event::Timer(drill.pick(&[TimerKind::Election, TimerKind::Heartbeat])));
+            cycle.push(RaftEvent::Timer(drill.pick(&[TimerKind::Election, TimerKind::Heartbeat])));
         }
         for event in &cycle {
             drill.note(|| format!("in each of {times} turns the copy {}", phrases::event(event)));
         }
         for _ in 0..times {
             for event in &mut cycle {
-                if let Event::Read(id) | Event::LeaseRead { id, .. } = event {
+                if let RaftEvent::Read(id) | RaftEvent::LeaseRead { id, .. } = event {
                     *id = ReadId(drill.next_u64());
                 }
                 if self.node.leads() == leads {

@@ -1,7 +1,7 @@
 //! The steps of a drill: clients, networks, disks and clocks do all that they may, in any order.
 
 use quorate_drill_kit::{Checked, Drill};
-use quorate_raft::{Event, TimerKind};
+use quorate_raft::{RaftEvent, TimerKind};
 
 use crate::cluster::{Cluster, ELECTION_MS};
 use crate::harness::TIMERS;
@@ -81,8 +81,8 @@ fn request(cluster: &mut Cluster, drill: &mut Drill, at: usize) -> Checked {
     let node = &cluster.nodes[at];
     let to = drill.pick(&cluster.setting.ids);
     let event = match (events::local(drill, node, &cluster.setting, to), node.lease(ELECTION_MS)) {
-        (Event::LeaseRead { id, .. }, Some(round)) => Event::LeaseRead { id, round },
-        (Event::LeaseRead { id, .. }, None) => Event::Read(id),
+        (RaftEvent::LeaseRead { id, .. }, Some(round)) => RaftEvent::LeaseRead { id, round },
+        (RaftEvent::LeaseRead { id, .. }, None) => RaftEvent::Read(id),
         (event, _) => event,
     };
     drill.note(|| format!("n{} {}", node.id, phrases::event(&event)));
@@ -121,7 +121,8 @@ fn fire_timer(cluster: &mut Cluster, drill: &mut Drill, at: usize) -> Checked {
     let timer = drill.pick(&TIMERS);
     let later = cluster.now() + drill.below(ELECTION_MS);
     cluster.wait_until(drill, later);
-    drill.note(|| format!("n{} {}", cluster.nodes[at].id, phrases::event(&Event::Timer(timer))));
+    drill
+        .note(|| format!("n{} {}", cluster.nodes[at].id, phrases::event(&RaftEvent::Timer(timer))));
     cluster.fire(drill, at, timer)
 }
 

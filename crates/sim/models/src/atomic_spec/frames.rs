@@ -1,12 +1,12 @@
 //! The picture of a path through the specification with atomic steps, which has no messages.
 
-use quorate_spec::atomic::{Atomic, State, Step};
+use quorate_spec::atomic::{Atomic, AtomicStep, State};
 use quorate_trace::replica::{Replica, Role};
 
 use crate::frames::{Frames, Path, replica_with};
 
-pub(super) fn of(model: &Atomic, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
-    let members = |steps: &[Step], state: &State| {
+pub(super) fn of(model: &Atomic, path: &Path<AtomicStep, State>, violated: Option<&str>) -> Frames {
+    let members = |steps: &[AtomicStep], state: &State| {
         let replica = |at: usize| {
             let server = state.servers[at];
             Replica {
@@ -24,9 +24,11 @@ pub(super) fn of(model: &Atomic, path: &Path<Step, State>, violated: Option<&str
 }
 
 /// A state only knows whether a server has voted. The steps tell for whom.
-fn vote(steps: &[Step], voter: usize, in_term: u8) -> Option<u32> {
+fn vote(steps: &[AtomicStep], voter: usize, in_term: u8) -> Option<u32> {
     steps.iter().rev().find_map(|step| match *step {
-        Step::Elect { server, term, voters, .. } if term == in_term && voters >> voter & 1 == 1 => {
+        AtomicStep::Elect { server, term, voters, .. }
+            if term == in_term && voters >> voter & 1 == 1 =>
+        {
             Some(server.into())
         }
         _ => None,

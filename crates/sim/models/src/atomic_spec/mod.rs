@@ -3,7 +3,7 @@
 
 mod frames;
 
-use quorate_spec::atomic::{ALWAYS, Atomic, Mistake, Packed, State, Step};
+use quorate_spec::atomic::{ALWAYS, Atomic, AtomicStep, Mistake, Packed, State};
 
 use crate::frames::{Frames, Path};
 use crate::raft_configurations::Groups;
@@ -30,13 +30,13 @@ pub(crate) fn model(request: &Request) -> Atomic {
 impl Model for Atomic {
     type State = State;
     type Packed = Packed;
-    type Step = Step;
+    type Step = AtomicStep;
 
     fn initial(&self) -> State {
         Atomic::initial(self)
     }
 
-    fn steps(&self, state: &State, next: &mut Vec<(Step, State)>) {
+    fn steps(&self, state: &State, next: &mut Vec<(AtomicStep, State)>) {
         Atomic::steps(self, state, |step, after| next.push((step, after)));
     }
 
@@ -61,7 +61,7 @@ impl Model for Atomic {
         Atomic::marks(self).to_vec()
     }
 
-    fn mark(&self, _: &State, step: Step, _: &State) -> u32 {
+    fn mark(&self, _: &State, step: AtomicStep, _: &State) -> u32 {
         1 << step.mark()
     }
 
@@ -70,7 +70,7 @@ impl Model for Atomic {
         format!("nobody has an entry (logs are shown as their entries' terms); {groups}")
     }
 
-    fn describe_step(&self, step: Step) -> String {
+    fn describe_step(&self, step: AtomicStep) -> String {
         step.to_string()
     }
 
@@ -78,7 +78,7 @@ impl Model for Atomic {
         Atomic::describe(self, state)
     }
 
-    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+    fn frames(&self, path: &Path<AtomicStep, State>, violated: Option<&str>) -> Frames {
         frames::of(self, path, violated)
     }
 }

@@ -2,13 +2,17 @@
 //!
 //! A state merges the messages of a term into a few bits, so here each step says what it sends.
 
-use quorate_spec::messages::{Messages, Role, Server, State, Step};
+use quorate_spec::messages::{MessageStep, Messages, Role, Server, State};
 use quorate_trace::replica::{self, Replica};
 
 use crate::frames::{Flight, Frames, Path, replica_with};
 
-pub(super) fn of(model: &Messages, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
-    let members = |_: &[Step], state: &State| {
+pub(super) fn of(
+    model: &Messages,
+    path: &Path<MessageStep, State>,
+    violated: Option<&str>,
+) -> Frames {
+    let members = |_: &[MessageStep], state: &State| {
         state.servers[..model.servers()].iter().map(|server| replica(model, server)).collect()
     };
     let mut flights = Vec::new();
@@ -47,44 +51,49 @@ fn replica(model: &Messages, server: &Server) -> Replica {
 }
 
 /// The server that takes a step.
-fn server_of(step: Step) -> u8 {
+fn server_of(step: MessageStep) -> u8 {
     match step {
-        Step::Stand { server, .. } | Step::Win { server, .. } | Step::Crash { server } => server,
-        Step::Vote { voter, .. } => voter,
-        Step::Propose { leader }
-        | Step::Change { leader, .. }
-        | Step::Sync { leader }
-        | Step::Commit { leader, .. }
-        | Step::Ask { leader, .. } => leader,
-        Step::Accept { follower, .. }
-        | Step::Learn { follower, .. }
-        | Step::Confirm { follower } => follower,
+        MessageStep::Stand { server, .. }
+        | MessageStep::Win { server, .. }
+        | MessageStep::Crash { server } => server,
+        MessageStep::Vote { voter, .. } => voter,
+        MessageStep::Propose { leader }
+        | MessageStep::Change { leader, .. }
+        | MessageStep::Sync { leader }
+        | MessageStep::Commit { leader, .. }
+        | MessageStep::Ask { leader, .. } => leader,
+        MessageStep::Accept { follower, .. }
+        | MessageStep::Learn { follower, .. }
+        | MessageStep::Confirm { follower } => follower,
     }
 }
 
 /// What a step sends, if anything. `sender` is its server afterwards.
-fn describe_message(step: Step, sender: &Server) -> Option<String> {
+fn describe_message(step: MessageStep, sender: &Server) -> Option<String> {
     Some(match step {
-        Step::Stand { .. } => "vote request".to_owned(),
-        Step::Vote { .. } => "vote".to_owned(),
-        Step::Win { .. } | Step::Propose { .. } | Step::Change { .. } => {
+        MessageStep::Stand { .. } => "vote request".to_owned(),
+        MessageStep::Vote { .. } => "vote".to_owned(),
+        MessageStep::Win { .. } | MessageStep::Propose { .. } | MessageStep::Change { .. } => {
             format!("the log {}", sender.log)
         }
-        Step::Accept { length, .. } => format!("has the first {length}"),
-        Step::Commit { length, .. } => format!("the first {length} are committed"),
-        Step::Ask { .. } => "request to confirm the leader".to_owned(),
-        Step::Sync { .. } | Step::Learn { .. } | Step::Confirm { .. } | Step::Crash { .. } => {
+        MessageStep::Accept { length, .. } => format!("has the first {length}"),
+        MessageStep::Commit { length, .. } => format!("the first {length} are committed"),
+        MessageStep::Ask { .. } => "request to confirm the leader".to_owned(),
+        MessageStep::Sync { .. }
+        | MessageStep::Learn { .. }
+        | MessageStep::Confirm { .. }
+        | MessageStep::Crash { .. } => {
             return None;
         }
     })
 }
 
 /// The receiver of an answer. Any other message goes to everybody.
-fn only_receiver(step: Step, in_term: u8, earlier: &[Step]) -> Option<u8> {
+fn only_receiver(step: MessageStep, in_term: u8, earlier: &[MessageStep]) -> Option<u8> {
     match step {
-        Step::Vote { candidate, .. } => Some(candidate),
-        Step::Accept { .. } => earlier.iter().rev().find_map(|step| match *step {
-            Step::Win { server, term, .. } if term == in_term => Some(server),
+        MessageStep::Vote { candidate, .. } => Some(candidate),
+        MessageStep::Accept { .. } => earlier.iter().rev().find_map(|step| match *step {
+            MessageStep::Win { server, term, .. } if term == in_term => Some(server),
             _ => None,
         }),
         _ => None,
@@ -92,16 +101,24 @@ fn only_receiver(step: Step, in_term: u8, earlier: &[Step]) -> Option<u8> {
 }
 
 /// Whether a step of the receiver, in the message's term, uses what `sending` has sent.
-fn receives(step: Step, sending: Step, sender: &Server) -> bool {
+fn receives(step: MessageStep, sending: MessageStep, sender: &Server) -> bool {
     match (sending, step) {
-        (Step::Stand { server, .. }, Step::Vote { candidate, .. }) => candidate == server,
-        (Step::Win { .. }, Step::Accept { length, .. }) => usize::from(length) <= sender.log.len(),
-        (Step::Propose { .. } | Step::Change { .. }, Step::Accept { length, .. }) => {
-            usize::from(length) == sender.log.len()
+        (MessageStep::Stand { server, .. }, MessageStep::Vote { candidate, .. }) => {
+            candidate == server
         }
-        (Step::Accept { length: sent, .. }, Step::Commit { length, .. })
-        | (Step::Commit { length: sent, .. }, Step::Learn { length, .. }) => length <= sent,
-        (Step::Vote { .. }, Step::Win { .. }) | (Step::Ask { .. }, Step::Confirm { .. }) => true,
+        (MessageStep::Win { .. }, MessageStep::Accept { length, .. }) => {
+            usize::from(length) <= sender.log.len()
+        }
+        (
+            MessageStep::Propose { .. } | MessageStep::Change { .. },
+            MessageStep::Accept { length, .. },
+        ) => usize::from(length) == sender.log.len(),
+        (MessageStep::Accept { length: sent, .. }, MessageStep::Commit { length, .. })
+        | (MessageStep::Commit { length: sent, .. }, MessageStep::Learn { length, .. }) => {
+            length <= sent
+        }
+        (MessageStep::Vote { .. }, MessageStep::Win { .. })
+        | (MessageStep::Ask { .. }, MessageStep::Confirm { .. }) => true,
         _ => false,
     }
 }

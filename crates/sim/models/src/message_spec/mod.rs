@@ -2,7 +2,7 @@
 
 mod frames;
 
-use quorate_spec::messages::{ALWAYS, Messages, Mistake, Packed, State, Step};
+use quorate_spec::messages::{ALWAYS, MessageStep, Messages, Mistake, Packed, State};
 
 use crate::frames::{Frames, Path};
 use crate::raft_configurations::Groups;
@@ -28,13 +28,13 @@ pub(crate) fn model(request: &Request) -> Messages {
 impl Model for Messages {
     type State = State;
     type Packed = Packed;
-    type Step = Step;
+    type Step = MessageStep;
 
     fn initial(&self) -> State {
         Messages::initial(self)
     }
 
-    fn steps(&self, state: &State, next: &mut Vec<(Step, State)>) {
+    fn steps(&self, state: &State, next: &mut Vec<(MessageStep, State)>) {
         Messages::steps(self, state, |step, after| next.push((step, after)));
     }
 
@@ -59,7 +59,7 @@ impl Model for Messages {
         Messages::marks(self).to_vec()
     }
 
-    fn mark(&self, _: &State, step: Step, _: &State) -> u32 {
+    fn mark(&self, _: &State, step: MessageStep, _: &State) -> u32 {
         1 << step.mark()
     }
 
@@ -67,7 +67,7 @@ impl Model for Messages {
         "nobody has an entry (logs are shown as their entries' terms)".to_owned()
     }
 
-    fn describe_step(&self, step: Step) -> String {
+    fn describe_step(&self, step: MessageStep) -> String {
         step.to_string()
     }
 
@@ -75,7 +75,7 @@ impl Model for Messages {
         Messages::describe(self, state)
     }
 
-    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+    fn frames(&self, path: &Path<MessageStep, State>, violated: Option<&str>) -> Frames {
         frames::of(self, path, violated)
     }
 }

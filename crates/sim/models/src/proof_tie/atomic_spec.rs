@@ -1,7 +1,7 @@
 //! The specification with atomic steps, of which each is the events of several servers.
 
 use quorate_proof::tie::{Promise, Refusal, Role};
-use quorate_spec::atomic::{Atomic, Servers, State, Step};
+use quorate_spec::atomic::{Atomic, AtomicStep, Servers, State};
 
 use super::search::{MISTAKE_BUDGET, TiedModel, budget, follow_path, search};
 use super::spec_cluster::{SpecCluster, ballot};
@@ -21,26 +21,26 @@ impl TiedModel for Atomic {
         &self,
         cluster: &mut SpecCluster,
         before: &State,
-        step: Step,
+        step: AtomicStep,
         after: &State,
     ) -> Result<(), Refusal> {
         let mut sent = Vec::new();
         let mut commit = None;
         let server = match step {
-            Step::Elect { server, term, voters, .. } => {
+            AtomicStep::Elect { server, term, voters, .. } => {
                 elect(cluster, before, server.into(), term, voters)?;
                 server
             }
-            Step::Propose { leader } | Step::Change { leader, .. } => leader,
-            Step::Replicate { leader, follower }
-            | Step::Overwrite { leader, follower }
-            | Step::Acknowledge { leader, follower } => {
+            AtomicStep::Propose { leader } | AtomicStep::Change { leader, .. } => leader,
+            AtomicStep::Replicate { leader, follower }
+            | AtomicStep::Overwrite { leader, follower }
+            | AtomicStep::Acknowledge { leader, follower } => {
                 let [leader, taken] = [leader, follower].map(|it| after.servers[usize::from(it)]);
                 let matched = leader.log.common(taken.log) as u64;
                 sent.push(Promise::Acknowledgement(leader.term.into(), matched));
                 follower
             }
-            Step::Commit { leader, length } | Step::Leave { leader, length } => {
+            AtomicStep::Commit { leader, length } | AtomicStep::Leave { leader, length } => {
                 commit = Some(length.into());
                 leader
             }

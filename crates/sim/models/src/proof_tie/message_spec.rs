@@ -1,7 +1,7 @@
 //! The specification with messages, of which each step is an event of one server.
 
 use quorate_proof::tie::{self, Promise, Refusal};
-use quorate_spec::messages::{Messages, Role, State, Step};
+use quorate_spec::messages::{MessageStep, Messages, Role, State};
 
 use super::search::{MISTAKE_BUDGET, TiedModel, budget, follow_path, search};
 use super::spec_cluster::{SpecCluster, SpecServer, ballot};
@@ -21,22 +21,22 @@ impl TiedModel for Messages {
         &self,
         cluster: &mut SpecCluster,
         _: &State,
-        step: Step,
+        step: MessageStep,
         after: &State,
     ) -> Result<(), Refusal> {
         let server = usize::from(match step {
-            Step::Stand { server, .. } | Step::Win { server, .. } | Step::Crash { server } => {
-                server
-            }
-            Step::Vote { voter, .. } => voter,
-            Step::Propose { leader }
-            | Step::Change { leader, .. }
-            | Step::Sync { leader }
-            | Step::Commit { leader, .. }
-            | Step::Ask { leader, .. } => leader,
-            Step::Accept { follower, .. }
-            | Step::Learn { follower, .. }
-            | Step::Confirm { follower } => follower,
+            MessageStep::Stand { server, .. }
+            | MessageStep::Win { server, .. }
+            | MessageStep::Crash { server } => server,
+            MessageStep::Vote { voter, .. } => voter,
+            MessageStep::Propose { leader }
+            | MessageStep::Change { leader, .. }
+            | MessageStep::Sync { leader }
+            | MessageStep::Commit { leader, .. }
+            | MessageStep::Ask { leader, .. } => leader,
+            MessageStep::Accept { follower, .. }
+            | MessageStep::Learn { follower, .. }
+            | MessageStep::Confirm { follower } => follower,
         });
         let now = after.servers[server];
         let change = |server: &mut SpecServer| {
@@ -51,13 +51,13 @@ impl TiedModel for Messages {
             server.commit = now.commit.into();
         };
         match step {
-            Step::Crash { .. } => cluster.restart(server, change),
-            Step::Ask { .. } => cluster.tie.ask(server + 1),
-            Step::Confirm { .. } => {
+            MessageStep::Crash { .. } => cluster.restart(server, change),
+            MessageStep::Ask { .. } => cluster.tie.ask(server + 1),
+            MessageStep::Confirm { .. } => {
                 cluster.show(server, &[], change)?;
                 cluster.tie.confirm(server + 1)
             }
-            Step::Accept { term, length, .. } => {
+            MessageStep::Accept { term, length, .. } => {
                 let acknowledgement = Promise::Acknowledgement(term.into(), length.into());
                 cluster.show(server, &[acknowledgement], change)
             }

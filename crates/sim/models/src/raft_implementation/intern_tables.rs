@@ -8,7 +8,7 @@ use crate::raft_configurations::Groups;
 
 /// An event at a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Event {
+pub(crate) enum InternedEvent {
     Message(u32),
     /// A message that arrives after an election timeout without a message from a leader.
     AfterTimeout(u32),
@@ -33,7 +33,7 @@ pub(super) struct Tables {
     pub(super) networks: Interner<Box<[u32]>>,
     pub(super) histories: Interner<History>,
     /// For a member and an event: the member after it, and the set of messages that it sends.
-    transitions: FoldMap<(u32, Event), (u32, u32)>,
+    transitions: FoldMap<(u32, InternedEvent), (u32, u32)>,
     /// The union of two sets of messages.
     unions: FoldMap<(u32, u32), u32>,
 }
@@ -89,7 +89,7 @@ impl Tables {
     pub(super) fn after(
         &mut self,
         member: u32,
-        event: Event,
+        event: InternedEvent,
         environment: &Environment,
     ) -> (u32, u32) {
         if let Some(known) = self.transitions.get(&(member, event)) {
@@ -98,8 +98,8 @@ impl Tables {
         let mut sent = Vec::new();
         let mut after = self.members.get(member).clone();
         match event {
-            Event::Message(envelope) | Event::AfterTimeout(envelope) => {
-                let is_after_timeout = matches!(event, Event::AfterTimeout(_));
+            InternedEvent::Message(envelope) | InternedEvent::AfterTimeout(envelope) => {
+                let is_after_timeout = matches!(event, InternedEvent::AfterTimeout(_));
                 after.receive(
                     self.envelopes.get(envelope),
                     is_after_timeout,
@@ -107,7 +107,7 @@ impl Tables {
                     &mut sent,
                 );
             }
-            Event::Local(event) => after.handle(event, environment, &mut sent),
+            InternedEvent::Local(event) => after.handle(event, environment, &mut sent),
         }
         let made = (self.add_member(after, &environment.groups), self.add_envelopes(sent));
         self.transitions.insert((member, event), made);

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use quorate_raft::{
-    Body, Change, Configuration, Effect, EntryMeta, EntryRange, Event, HardState, IoId, Log,
-    LogIndex, MembershipChange, Message, NodeId, Options, Raft, ReadId, Restored, Role, Snapshot,
+    Body, Change, Configuration, Effect, EntryMeta, EntryRange, HardState, IoId, Log, LogIndex,
+    MembershipChange, Message, NodeId, Options, Raft, RaftEvent, ReadId, Restored, Role, Snapshot,
     TimerKind,
 };
 
@@ -247,17 +247,17 @@ impl Member {
         match event {
             LocalEvent::Campaign => {
                 self.time_out(is_slow, sent);
-                self.raft.handle(Event::Timer(TimerKind::Jitter));
+                self.raft.handle(RaftEvent::Timer(TimerKind::Jitter));
             }
-            LocalEvent::Heartbeat => self.raft.handle(Event::Timer(TimerKind::Heartbeat)),
-            LocalEvent::Propose => self.raft.handle(Event::Propose { sizes: 1.into() }),
+            LocalEvent::Heartbeat => self.raft.handle(RaftEvent::Timer(TimerKind::Heartbeat)),
+            LocalEvent::Propose => self.raft.handle(RaftEvent::Propose { sizes: 1.into() }),
             LocalEvent::Change(to) => {
                 let change = change(self.group(), environment.groups.all[usize::from(to)]);
                 let size = CHANGE_BYTES + u32::from(to);
-                self.raft.handle(Event::ProposeChange { change, size });
+                self.raft.handle(RaftEvent::ProposeChange { change, size });
             }
             LocalEvent::Read(committed) => {
-                self.raft.handle(Event::Read(ReadId(u64::from(committed))));
+                self.raft.handle(RaftEvent::Read(ReadId(u64::from(committed))));
             }
             LocalEvent::Write => {
                 let write = self.writes.pop_front().expect("there is a write");
@@ -286,7 +286,7 @@ impl Member {
             self.time_out(is_slow, sent);
         }
         let base = self.raft.log().base();
-        self.raft.handle(Event::Message(envelope.message.clone()));
+        self.raft.handle(RaftEvent::Message(envelope.message.clone()));
         if self.raft.log().base() != base {
             self.compacted = envelope.compacted;
         }
@@ -294,7 +294,7 @@ impl Member {
     }
 
     fn time_out(&mut self, is_slow: bool, sent: &mut Vec<Envelope>) {
-        self.raft.handle(Event::Timer(TimerKind::Election));
+        self.raft.handle(RaftEvent::Timer(TimerKind::Election));
         self.drain(is_slow, sent);
     }
 
@@ -302,8 +302,8 @@ impl Member {
     pub(crate) fn report_lost(&mut self, envelope: &Envelope) {
         let to = envelope.message.to;
         self.raft.handle(match envelope.message.body {
-            Body::Snapshot(_) => Event::SnapshotReport { to, delivered: false },
-            _ => Event::Unreachable(to),
+            Body::Snapshot(_) => RaftEvent::SnapshotReport { to, delivered: false },
+            _ => RaftEvent::Unreachable(to),
         });
         let mut sent = Vec::new();
         self.drain(false, &mut sent);
@@ -320,7 +320,7 @@ impl Member {
         self.disk.snapshot = Snapshot { index, term, configuration };
         self.disk.log.compact(index);
         self.disk.changes.retain(|(changed, _)| *changed > index);
-        self.raft.handle(Event::Compact { snapshot: index, through: index });
+        self.raft.handle(RaftEvent::Compact { snapshot: index, through: index });
     }
 
     fn complete(&mut self, write: Write, sent: &mut Vec<Envelope>) {
@@ -332,7 +332,7 @@ impl Member {
         self.held = held;
         let ready: Vec<(u64, Envelope)> = ready;
         sent.extend(ready.into_iter().map(|(_, envelope)| envelope));
-        self.raft.handle(Event::Persisted(id));
+        self.raft.handle(RaftEvent::Persisted(id));
     }
 
     fn drain(&mut self, is_slow: bool, sent: &mut Vec<Envelope>) {

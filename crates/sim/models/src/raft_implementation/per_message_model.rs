@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_raft::Options;
 
-use super::intern_tables::{Address, Event, Tables};
+use super::intern_tables::{Address, InternedEvent, Tables};
 use super::member::LocalEvent;
 #[cfg(test)]
 use super::member_events::{MemberEvent, ReportsEvents};
@@ -44,11 +44,11 @@ pub(crate) struct State {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Step {
+pub(crate) struct PerMessageStep {
     member: u8,
     /// The sender of the message, or the member itself for a local event.
     from: u8,
-    event: Event,
+    event: InternedEvent,
 }
 
 impl Core {
@@ -77,7 +77,7 @@ impl Core {
     }
 
     /// All events that are possible in a state.
-    fn events(&self, tables: &Tables, state: &State) -> Vec<Step> {
+    fn events(&self, tables: &Tables, state: &State) -> Vec<PerMessageStep> {
         let history = tables.histories.get(state.history);
         let events: Vec<LocalEvent> = history.budget.events(history.committed.len()).collect();
         let mut steps = Vec::with_capacity(64);
@@ -88,31 +88,35 @@ impl Core {
                 self.scenario.can_campaign(at, &history.budget).then_some(LocalEvent::Campaign);
             let all = stands.into_iter().chain(events.iter().copied());
             let all = all.chain(self.scenario.environment.changes(group));
-            let events = all.filter(|event| member.can(*event)).map(Event::Local);
-            steps.extend(events.map(|event| Step { member: at, from: at, event }));
+            let events = all.filter(|event| member.can(*event)).map(InternedEvent::Local);
+            steps.extend(events.map(|event| PerMessageStep { member: at, from: at, event }));
         }
         for envelope in tables.networks.get(state.network) {
             let Address { from, to: member, asks_for_vote } = tables.addresses[*envelope as usize];
-            steps.push(Step { member, from, event: Event::Message(*envelope) });
+            steps.push(PerMessageStep { member, from, event: InternedEvent::Message(*envelope) });
             // A member ignores requests for votes unless its election timeout has passed.
             if asks_for_vote {
-                steps.push(Step { member, from, event: Event::AfterTimeout(*envelope) });
+                steps.push(PerMessageStep {
+                    member,
+                    from,
+                    event: InternedEvent::AfterTimeout(*envelope),
+                });
             }
         }
         steps
     }
 
     /// The state after a step.
-    fn after(&self, tables: &mut Tables, state: &State, step: Step) -> State {
-        let Step { member, event, .. } = step;
+    fn after(&self, tables: &mut Tables, state: &State, step: PerMessageStep) -> State {
+        let PerMessageStep { member, event, .. } = step;
         let at = usize::from(member);
         let (after, sent) = tables.after(state.members[at], event, &self.scenario.environment);
         let before = *tables.histories.get(state.history);
         let mut history = before;
-        if let Event::Local(local) = event {
+        if let InternedEvent::Local(local) = event {
             history.budget.spend(local);
         }
-        let crashes = event == Event::Local(LocalEvent::Crash);
+        let crashes = event == InternedEvent::Local(LocalEvent::Crash);
         let [was, is] = [state.members[at], after].map(|number| &tables.facts[number as usize]);
         history.record(member, was, is, crashes);
         let network = tables.union(state.network, sent);
@@ -127,7 +131,7 @@ impl Core {
 impl Model for Core {
     type State = State;
     type Packed = State;
-    type Step = Step;
+    type Step = PerMessageStep;
 
     fn initial(&self) -> State {
         let mut tables = self.tables();
@@ -141,7 +145,7 @@ impl Model for Core {
         State { members, network, history }
     }
 
-    fn steps(&self, state: &State, next: &mut Vec<(Step, State)>) {
+    fn steps(&self, state: &State, next: &mut Vec<(PerMessageStep, State)>) {
         let tables = &mut *self.tables();
         for step in self.events(tables, state) {
             let reached = self.after(tables, state, step);
@@ -154,28 +158,30 @@ impl Model for Core {
     fn take_step(
         &self,
         state: &State,
-        choose: &mut dyn FnMut(&[Step]) -> Option<usize>,
-    ) -> Option<(Step, State)> {
+        choose: &mut dyn FnMut(&[PerMessageStep]) -> Option<usize>,
+    ) -> Option<(PerMessageStep, State)> {
         let tables = &mut *self.tables();
         let steps = self.events(tables, state);
         let step = steps[choose(&steps)?];
         Some((step, self.after(tables, state, step)))
     }
 
-    fn weight(&self, step: Step, again: bool) -> u32 {
+    fn weight(&self, step: PerMessageStep, again: bool) -> u32 {
         match step.event {
-            Event::Message(_) | Event::AfterTimeout(_) if again => 1,
-            Event::Message(_) => 32,
-            Event::AfterTimeout(_) => 16,
-            Event::Local(LocalEvent::Write) => 32,
-            Event::Local(LocalEvent::Campaign | LocalEvent::Crash) => 4,
-            Event::Local(_) => 8,
+            InternedEvent::Message(_) | InternedEvent::AfterTimeout(_) if again => 1,
+            InternedEvent::Message(_) => 32,
+            InternedEvent::AfterTimeout(_) => 16,
+            InternedEvent::Local(LocalEvent::Write) => 32,
+            InternedEvent::Local(LocalEvent::Campaign | LocalEvent::Crash) => 4,
+            InternedEvent::Local(_) => 8,
         }
     }
 
-    fn participants(&self, step: Step) -> u16 {
+    fn participants(&self, step: PerMessageStep) -> u16 {
         match step.event {
-            Event::Local(LocalEvent::Write) => 1 << (MAX_MEMBERS + usize::from(step.member)),
+            InternedEvent::Local(LocalEvent::Write) => {
+                1 << (MAX_MEMBERS + usize::from(step.member))
+            }
             _ => 1 << step.from | 1 << step.member,
         }
     }
@@ -205,11 +211,11 @@ impl Model for Core {
         self.scenario.marks()
     }
 
-    fn mark(&self, before: &State, step: Step, after: &State) -> u32 {
+    fn mark(&self, before: &State, step: PerMessageStep, after: &State) -> u32 {
         let tables = self.tables();
         let at = usize::from(step.member);
         let facts = |state: &State| &tables.facts[state.members[at] as usize];
-        let crashes = step.event == Event::Local(LocalEvent::Crash);
+        let crashes = step.event == InternedEvent::Local(LocalEvent::Crash);
         properties::mark(facts(before), facts(after), crashes)
     }
 
@@ -217,18 +223,18 @@ impl Model for Core {
         self.scenario.preface()
     }
 
-    fn describe_step(&self, step: Step) -> String {
+    fn describe_step(&self, step: PerMessageStep) -> String {
         let tables = self.tables();
         let member = format!("n{}", step.member);
         match step.event {
-            Event::Message(envelope) => {
+            InternedEvent::Message(envelope) => {
                 format!("{member} receives {}", tables.envelopes.get(envelope))
             }
-            Event::AfterTimeout(envelope) => {
+            InternedEvent::AfterTimeout(envelope) => {
                 let envelope = tables.envelopes.get(envelope);
                 format!("{member} hears of no leader for a while, and receives {envelope}")
             }
-            Event::Local(event) => {
+            InternedEvent::Local(event) => {
                 format!("{member} {}", self.scenario.environment.describe(event))
             }
         }
@@ -238,16 +244,16 @@ impl Model for Core {
         describe(&self.facts(&self.tables(), state))
     }
 
-    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+    fn frames(&self, path: &Path<PerMessageStep, State>, violated: Option<&str>) -> Frames {
         let tables = self.tables();
-        let members = |_: &[Step], state: &State| {
+        let members = |_: &[PerMessageStep], state: &State| {
             let numbers = state.members[..self.scenario.servers].iter();
             numbers.map(|number| replica::of(&tables.members.get(*number).raft)).collect()
         };
         let flight = |&number: &u32| {
             let Address { from, to, .. } = tables.addresses[number as usize];
             let lacks = |state: &&State| !tables.networks.get(state.network).contains(&number);
-            let deliveries = [Event::Message(number), Event::AfterTimeout(number)];
+            let deliveries = [InternedEvent::Message(number), InternedEvent::AfterTimeout(number)];
             Flight {
                 from,
                 to,
@@ -274,13 +280,13 @@ impl ReportsEvents for Core {
         self.scenario.founders().0.into_iter().map(|member| member.raft).collect()
     }
 
-    fn member_events(&self, before: &State, step: Step) -> Vec<MemberEvent> {
+    fn member_events(&self, before: &State, step: PerMessageStep) -> Vec<MemberEvent> {
         let tables = &mut *self.tables();
         let member = before.members[usize::from(step.member)];
         let (after, sent) = tables.after(member, step.event, &self.scenario.environment);
         let sent = tables.networks.get(sent).iter();
         let sent = Vec::from_iter(sent.map(|envelope| tables.envelopes.get(*envelope).clone()));
-        let is_crash = step.event == Event::Local(LocalEvent::Crash);
+        let is_crash = step.event == InternedEvent::Local(LocalEvent::Crash);
         vec![tables.members.get(after).event(&sent, is_crash)]
     }
 }

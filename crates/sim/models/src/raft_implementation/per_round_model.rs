@@ -34,8 +34,8 @@ use crate::size_parameter::Parameter;
 /// A group of the shipped core.
 pub(crate) struct Rounds {
     scenario: Scenario,
-    /// Whether there are steps [`Step::StandInVain`]. Only liveness needs them: a candidate that
-    /// loses enables nobody else to do more.
+    /// Whether there are steps [`PerRoundStep::StandInVain`]. Only liveness needs them: a candidate
+    /// that loses enables nobody else to do more.
     has_lost_elections: bool,
     in_transit: InTransit,
     /// The search fills the tables as it goes.
@@ -60,7 +60,7 @@ impl State {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Step {
+pub(crate) enum PerRoundStep {
     /// A member campaigns, and exchanges messages with these others, whose election timeout has
     /// passed as well.
     Elect { member: u8, with: Servers },
@@ -73,13 +73,15 @@ pub(crate) enum Step {
     Local { member: u8, event: LocalEvent },
 }
 
-impl Step {
+impl PerRoundStep {
     /// The members that take part.
     fn participants(self) -> Servers {
         match self {
-            Step::Elect { member, with } | Step::StandInVain { member, with } => with | 1 << member,
-            Step::Replicate { leader, follower } => 1 << leader | 1 << follower,
-            Step::Local { member, .. } => 1 << member,
+            PerRoundStep::Elect { member, with } | PerRoundStep::StandInVain { member, with } => {
+                with | 1 << member
+            }
+            PerRoundStep::Replicate { leader, follower } => 1 << leader | 1 << follower,
+            PerRoundStep::Local { member, .. } => 1 << member,
         }
     }
 }
@@ -89,7 +91,7 @@ struct Tables {
     facts: Vec<Facts>,
     histories: Interner<History>,
     /// Caches each step's effect on its participants; `u32::MAX` stands for the other members.
-    results: FoldMap<(Step, [u32; MAX_MEMBERS]), [u32; MAX_MEMBERS]>,
+    results: FoldMap<(PerRoundStep, [u32; MAX_MEMBERS]), [u32; MAX_MEMBERS]>,
 }
 
 /// A member between two steps. Two members are equal if all state is equal that their future
@@ -174,9 +176,9 @@ impl Exchange<'_> {
         }
     }
 
-    fn carry_out(&mut self, step: Step) {
+    fn carry_out(&mut self, step: PerRoundStep) {
         match step {
-            Step::Elect { member, .. } => {
+            PerRoundStep::Elect { member, .. } => {
                 self.handle(member, LocalEvent::Campaign);
                 let is_of_election = |body: &Body| {
                     matches!(
@@ -189,13 +191,13 @@ impl Exchange<'_> {
                 };
                 self.deliver(is_of_election, |_| false);
             }
-            Step::StandInVain { member, .. } => {
+            PerRoundStep::StandInVain { member, .. } => {
                 self.handle(member, LocalEvent::Campaign);
                 let is_of_pre_vote =
                     |body: &Body| matches!(body, Body::PreVote { .. } | Body::PreVoteReply { .. });
                 self.deliver(is_of_pre_vote, |_| false);
             }
-            Step::Replicate { leader, follower } => {
+            PerRoundStep::Replicate { leader, follower } => {
                 // The exchange ends with the first acknowledgement of a new entry.
                 let before = self.members[usize::from(follower)].as_ref().map(Member::entries);
                 let old_len = before.map_or(0, Entries::len);
@@ -210,7 +212,7 @@ impl Exchange<'_> {
                     },
                 );
             }
-            Step::Local { member, event } => {
+            PerRoundStep::Local { member, event } => {
                 self.handle(member, event);
                 self.deliver(|_| false, |_| false);
             }
@@ -321,7 +323,7 @@ impl Rounds {
     }
 
     /// The state after a step.
-    fn after(&self, tables: &mut Tables, state: &State, step: Step) -> State {
+    fn after(&self, tables: &mut Tables, state: &State, step: PerRoundStep) -> State {
         let takes_part = |at: usize| step.participants() >> at & 1 == 1;
         let mut key = (step, state.members);
         for at in (0..MAX_MEMBERS).filter(|at| !takes_part(*at)) {
@@ -338,11 +340,11 @@ impl Rounds {
         let before = *tables.histories.get(state.history);
         let mut history = before;
         history.budget.spend(match step {
-            Step::Elect { .. } | Step::StandInVain { .. } => LocalEvent::Campaign,
-            Step::Replicate { .. } => LocalEvent::Heartbeat,
-            Step::Local { event, .. } => event,
+            PerRoundStep::Elect { .. } | PerRoundStep::StandInVain { .. } => LocalEvent::Campaign,
+            PerRoundStep::Replicate { .. } => LocalEvent::Heartbeat,
+            PerRoundStep::Local { event, .. } => event,
         });
-        let crashes = matches!(step, Step::Local { event: LocalEvent::Crash, .. });
+        let crashes = matches!(step, PerRoundStep::Local { event: LocalEvent::Crash, .. });
         let mut reached = *state;
         for at in (0..self.scenario.servers).filter(|at| takes_part(*at)) {
             reached.members[at] = members[at];
@@ -405,7 +407,7 @@ impl Rounds {
         tables: &mut Tables,
         state: &State,
         member: u8,
-        next: &mut Vec<(Step, State)>,
+        next: &mut Vec<(PerRoundStep, State)>,
     ) {
         let everybody = (1u8 << self.scenario.servers) - 1;
         let mut won: Vec<Servers> = Vec::new();
@@ -416,7 +418,7 @@ impl Rounds {
             if won.iter().any(|fewer| fewer & with == *fewer) {
                 continue;
             }
-            let step = Step::Elect { member, with };
+            let step = PerRoundStep::Elect { member, with };
             let after = self.after(tables, state, step);
             if tables.facts[after.members[usize::from(member)] as usize].leads {
                 won.push(with);
@@ -431,12 +433,12 @@ impl Rounds {
         tables: &mut Tables,
         state: &State,
         member: u8,
-    ) -> Option<(Step, State)> {
+    ) -> Option<(PerRoundStep, State)> {
         let facts = self.facts(tables, state);
         let term = facts[usize::from(member)].term;
         let others = (0..).zip(facts).filter(|(other, facts)| *other != member && !facts.leads);
         let with = others.fold(0, |all, (other, _)| all | 1 << other);
-        let step = Step::StandInVain { member, with };
+        let step = PerRoundStep::StandInVain { member, with };
         let after = self.after(tables, state, step);
         (self.facts(tables, &after)[usize::from(member)].term > term).then_some((step, after))
     }
@@ -455,7 +457,7 @@ impl Tables {
     /// The members after a step; `u32::MAX` stands for members that take no part.
     fn carry_out(
         &mut self,
-        step: Step,
+        step: PerRoundStep,
         members: &[u32; MAX_MEMBERS],
         model: &Rounds,
     ) -> [u32; MAX_MEMBERS] {
@@ -473,7 +475,7 @@ impl Tables {
 impl Model for Rounds {
     type State = State;
     type Packed = State;
-    type Step = Step;
+    type Step = PerRoundStep;
 
     fn initial(&self) -> State {
         let mut tables = self.tables();
@@ -484,7 +486,7 @@ impl Model for Rounds {
         State { members, history: tables.histories.add(History::new(self.scenario.budget)).0 }
     }
 
-    fn steps(&self, state: &State, next: &mut Vec<(Step, State)>) {
+    fn steps(&self, state: &State, next: &mut Vec<(PerRoundStep, State)>) {
         let tables = &mut *self.tables();
         let History { budget, committed, .. } = *tables.histories.get(state.history);
         for member in 0..self.scenario.servers as u8 {
@@ -500,13 +502,15 @@ impl Model for Rounds {
             if leads {
                 let others = (0..self.scenario.servers as u8)
                     .filter(|other| *other != member && group.members() >> other & 1 == 1);
-                steps.extend(others.map(|follower| Step::Replicate { leader: member, follower }));
+                steps.extend(
+                    others.map(|follower| PerRoundStep::Replicate { leader: member, follower }),
+                );
             }
             let events =
                 budget.events(committed.len()).chain(self.scenario.environment.changes(group));
             let idle = &tables.members.get(number).member;
             let possible = events.filter(|event| idle.can(*event));
-            steps.extend(possible.map(|event| Step::Local { member, event }));
+            steps.extend(possible.map(|event| PerRoundStep::Local { member, event }));
             for step in steps {
                 let after = self.after(tables, state, step);
                 if after != *state {
@@ -518,8 +522,10 @@ impl Model for Rounds {
 
     /// Any behaviour can be renamed so that, among interchangeable members, its first election has
     /// the candidate first, and then the voters.
-    fn is_redundant(&self, state: &State, step: Step) -> bool {
-        let (Step::Elect { member, with } | Step::StandInVain { member, with }) = step else {
+    fn is_redundant(&self, state: &State, step: PerRoundStep) -> bool {
+        let (PerRoundStep::Elect { member, with } | PerRoundStep::StandInVain { member, with }) =
+            step
+        else {
             return false;
         };
         let Scenario { servers, budget, environment, .. } = &self.scenario;
@@ -555,10 +561,10 @@ impl Model for Rounds {
         self.scenario.marks()
     }
 
-    fn mark(&self, before: &State, step: Step, after: &State) -> u32 {
+    fn mark(&self, before: &State, step: PerRoundStep, after: &State) -> u32 {
         let tables = self.tables();
         let (is, was) = (self.facts(&tables, after), self.facts(&tables, before));
-        let crashes = matches!(step, Step::Local { event: LocalEvent::Crash, .. });
+        let crashes = matches!(step, PerRoundStep::Local { event: LocalEvent::Crash, .. });
         let pairs = was.into_iter().zip(is);
         pairs.fold(0, |all, (was, is)| all | properties::mark(was, is, crashes))
     }
@@ -567,9 +573,9 @@ impl Model for Rounds {
         self.scenario.preface()
     }
 
-    fn describe_step(&self, step: Step) -> String {
+    fn describe_step(&self, step: PerRoundStep) -> String {
         match step {
-            Step::Elect { member, with } => {
+            PerRoundStep::Elect { member, with } => {
                 let others = (0..self.scenario.servers).filter(|at| with >> at & 1 == 1);
                 let others: Vec<String> = others.map(|at| format!("n{at}")).collect();
                 let with = match &others[..] {
@@ -578,13 +584,13 @@ impl Model for Rounds {
                 };
                 format!("n{member} is elected by itself and {with}")
             }
-            Step::StandInVain { member, .. } => {
+            PerRoundStep::StandInVain { member, .. } => {
                 format!("n{member} stands, and its requests for votes are lost")
             }
-            Step::Replicate { leader, follower } => {
+            PerRoundStep::Replicate { leader, follower } => {
                 format!("n{leader} replicates to n{follower}")
             }
-            Step::Local { member, event } => {
+            PerRoundStep::Local { member, event } => {
                 format!("n{} {}", member, self.scenario.environment.describe(event))
             }
         }
@@ -594,7 +600,7 @@ impl Model for Rounds {
         describe(&self.facts(&self.tables(), state))
     }
 
-    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
+    fn frames(&self, path: &Path<PerRoundStep, State>, violated: Option<&str>) -> Frames {
         path.to_frames(
             |_, state| self.cores(state).iter().map(replica::of).collect(),
             &[],
@@ -609,7 +615,7 @@ impl ReportsEvents for Rounds {
         self.scenario.founders().0.into_iter().map(|member| member.raft).collect()
     }
 
-    fn member_events(&self, before: &State, step: Step) -> Vec<MemberEvent> {
+    fn member_events(&self, before: &State, step: PerRoundStep) -> Vec<MemberEvent> {
         let tables = self.tables();
         let member = |at: usize| {
             let takes_part = step.participants() >> at & 1 == 1;

@@ -25,7 +25,7 @@ use quorate_auth::{
     AuthRevision, Error as AuthError, Identity, Request as AuthRequest, Response as AuthResponse,
 };
 use quorate_member::{Alarm, AlarmRequest, Error, Request, ResponseBody};
-use quorate_mvcc::{Event, KeyValue, Revision};
+use quorate_mvcc::{ChangeEvent, KeyValue, Revision};
 use quorate_mvcc_reference::{self as kv, History};
 pub use quorate_mvcc_reference::{Part, contains, every_key};
 use quorate_raft::{Configuration, LogIndex};
@@ -40,7 +40,7 @@ pub struct Model {
     states: Vec<State>,
     history: History,
     /// All changes of keys, in order.
-    pub events: Vec<Event>,
+    pub events: Vec<ChangeEvent>,
     /// The index at which each token was issued, and its login.
     pub tokens: BTreeMap<String, (LogIndex, Identity)>,
     pub last_login: LogIndex,

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use self::expressions::variable;
 use crate::formula::{Formula, Operator, Quantifier, Sort, Variable, free_variables_of};
-use crate::theory::{Fact, FactKind, Guard, Step, Symbol, SymbolKind, Theory, Update};
+use crate::theory::{Fact, FactKind, Guard, ProofStep, Symbol, SymbolKind, Theory, Update};
 use crate::tokens::{Parsed, Statement, statements};
 
 #[derive(Default)]
@@ -193,7 +193,7 @@ impl Parser {
         let parameters = input.list(variable)?;
         let meaning = input.quoted().unwrap_or_default();
         let (guards, updates, hints) = Default::default();
-        self.theory.steps.push(Step { name, meaning, parameters, guards, updates, hints });
+        self.theory.steps.push(ProofStep { name, meaning, parameters, guards, updates, hints });
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use super::values::{self, Meaning, Values};
 use crate::Proof;
 use crate::evaluation::{Bindings, Element, Interpretation, MAX_ARGUMENTS, Sizes};
 use crate::formula::{Formula, SymbolId};
-use crate::theory::{Guard, Step, SymbolKind, Theory, Update};
+use crate::theory::{Guard, ProofStep, SymbolKind, Theory, Update};
 
 struct Program {
     theory: Theory,
@@ -40,7 +40,7 @@ pub(super) struct Execution {
 
 #[derive(Clone, Copy, Debug)]
 struct Taken {
-    step: &'static Step,
+    step: &'static ProofStep,
     /// No step has more parameters than a symbol has arguments.
     arguments: [Element; MAX_ARGUMENTS],
 }
@@ -79,7 +79,7 @@ impl Execution {
     /// Takes a step, or changes nothing and returns the first of its conditions that is false.
     pub(super) fn take(
         &mut self,
-        step: &'static Step,
+        step: &'static ProofStep,
         arguments: &[Element],
     ) -> Result<(), &'static Guard> {
         let mut taken = Taken { step, arguments: [0; MAX_ARGUMENTS] };

@@ -4,13 +4,13 @@ use super::{Refusal, Tie};
 use crate::evaluation::Element;
 use crate::formula::Sort;
 use crate::obligations::TEXT;
-use crate::theory::{Guard, Step};
+use crate::theory::{Guard, ProofStep};
 use crate::tokens::text_of_statement;
 
 impl Tie {
     pub(super) fn refuse_step(
         &self,
-        step: &'static Step,
+        step: &'static ProofStep,
         arguments: &[Element],
         guard: &Guard,
     ) -> Refusal {

@@ -27,7 +27,7 @@ pub(crate) use configuration::interchangeable_runs;
 pub use configuration::{Change, Group, Servers};
 pub use properties::{ALWAYS, Always};
 pub use state::{Entry, LAST_TERM, Log, MAX_LOG_ENTRIES, MAX_SERVERS, Packed, Server, State};
-pub use step::Step;
+pub use step::AtomicStep;
 
 /// A model: the groups of servers, the changes between them, and the size of the space.
 #[derive(Clone, Debug)]
@@ -132,8 +132,8 @@ impl Atomic {
         model
     }
 
-    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach
-    /// it: a model without steps would keep every property.
+    /// The kinds of steps, in the order of [`AtomicStep::mark`], each with whether a search has to
+    /// reach it: a model without steps would keep every property.
     #[must_use]
     pub fn marks(&self) -> [(&'static str, bool); 9] {
         let has_joint_group = self.groups.iter().any(|group| group.is_joint());

@@ -8,7 +8,7 @@ use super::{Atomic, Mistake};
 
 /// A step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Step {
+pub enum AtomicStep {
     /// A server is elected in a later term than its own, by these voters.
     Elect {
         /// The server.
@@ -69,50 +69,50 @@ pub enum Step {
     },
 }
 
-impl Step {
+impl AtomicStep {
     /// The kind of the step: an index into [`Atomic::marks`].
     #[must_use]
     pub fn mark(self) -> usize {
         match self {
-            Step::Elect { jointly, .. } => usize::from(jointly),
-            Step::Propose { .. } => 2,
-            Step::Change { .. } => 3,
-            Step::Replicate { .. } => 4,
-            Step::Overwrite { .. } => 5,
-            Step::Acknowledge { .. } => 6,
-            Step::Commit { .. } => 7,
-            Step::Leave { .. } => 8,
+            AtomicStep::Elect { jointly, .. } => usize::from(jointly),
+            AtomicStep::Propose { .. } => 2,
+            AtomicStep::Change { .. } => 3,
+            AtomicStep::Replicate { .. } => 4,
+            AtomicStep::Overwrite { .. } => 5,
+            AtomicStep::Acknowledge { .. } => 6,
+            AtomicStep::Commit { .. } => 7,
+            AtomicStep::Leave { .. } => 8,
         }
     }
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for AtomicStep {
     /// Servers are named from n0 on.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |server: u8| format!("n{server}");
         match *self {
-            Step::Elect { server, term, voters, .. } => {
+            AtomicStep::Elect { server, term, voters, .. } => {
                 let voters: Vec<String> = members(voters).map(|voter| name(voter as u8)).collect();
                 write!(f, "{} is elected in term {term} by {}", name(server), voters.join(" "))
             }
-            Step::Propose { leader } => write!(f, "{} appends an entry", name(leader)),
-            Step::Change { leader, to } => {
+            AtomicStep::Propose { leader } => write!(f, "{} appends an entry", name(leader)),
+            AtomicStep::Change { leader, to } => {
                 write!(f, "{} appends the change to group g{to}", name(leader))
             }
-            Step::Replicate { leader, follower } => {
+            AtomicStep::Replicate { leader, follower } => {
                 write!(f, "{} takes an entry from {}", name(follower), name(leader))
             }
-            Step::Overwrite { leader, follower } => {
+            AtomicStep::Overwrite { leader, follower } => {
                 let (leader, follower) = (name(leader), name(follower));
                 write!(f, "{follower} takes an entry from {leader} in place of its own")
             }
-            Step::Acknowledge { leader, follower } => {
+            AtomicStep::Acknowledge { leader, follower } => {
                 write!(f, "{} acknowledges the term of {}", name(follower), name(leader))
             }
-            Step::Commit { leader, length } => {
+            AtomicStep::Commit { leader, length } => {
                 write!(f, "{} commits its first {length}", name(leader))
             }
-            Step::Leave { leader, length } => {
+            AtomicStep::Leave { leader, length } => {
                 let leader = name(leader);
                 write!(f, "{leader} commits its first {length}, and with that it leaves the group")
             }
@@ -122,7 +122,7 @@ impl fmt::Display for Step {
 
 impl Atomic {
     /// Calls `next` with every possible step and the state after it.
-    pub fn steps(&self, state: &State, mut next: impl FnMut(Step, State)) {
+    pub fn steps(&self, state: &State, mut next: impl FnMut(AtomicStep, State)) {
         for server in 0..self.servers {
             self.elections(state, server, &mut next);
             if state.servers[server].leads {
@@ -133,7 +133,7 @@ impl Atomic {
         }
     }
 
-    fn elections(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn elections(&self, state: &State, server: usize, next: &mut impl FnMut(AtomicStep, State)) {
         let candidate = state.servers[server];
         let quorums = &self.quorums[usize::from(candidate.group)][server];
         let jointly = self.group(candidate.group).is_joint();
@@ -150,7 +150,7 @@ impl Atomic {
                 after.servers[server].leads = true;
                 after.second_leader |= state.had_leader >> (term - 1) & 1 == 1;
                 after.had_leader |= 1 << (term - 1);
-                next(Step::Elect { server: server as u8, term, voters, jointly }, after);
+                next(AtomicStep::Elect { server: server as u8, term, voters, jointly }, after);
             }
         }
     }
@@ -167,7 +167,7 @@ impl Atomic {
         is_free && end(candidate.log) >= end(voter.log)
     }
 
-    fn proposals(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn proposals(&self, state: &State, server: usize, next: &mut impl FnMut(AtomicStep, State)) {
         let leader = state.servers[server];
         if leader.log.len() == self.max_entries {
             return;
@@ -183,9 +183,9 @@ impl Atomic {
             }
             let leader = server as u8;
             let step = if brings == 0 {
-                Step::Propose { leader }
+                AtomicStep::Propose { leader }
             } else {
-                Step::Change { leader, to: brings }
+                AtomicStep::Change { leader, to: brings }
             };
             next(step, after);
         }
@@ -204,7 +204,7 @@ impl Atomic {
             && (is_joint || has_committed() || self.mistake == Mistake::ChangesBeforeOwnCommit)
     }
 
-    fn replications(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn replications(&self, state: &State, server: usize, next: &mut impl FnMut(AtomicStep, State)) {
         let leader = state.servers[server];
         let others = self.group(leader.group).members() & !(1 << server);
         for other in members(others) {
@@ -220,9 +220,9 @@ impl Atomic {
             let step = {
                 let (leader, follower) = (server as u8, other as u8);
                 match (lacks, same < state.servers[other].log.len()) {
-                    (false, _) => Step::Acknowledge { leader, follower },
-                    (true, false) => Step::Replicate { leader, follower },
-                    (true, true) => Step::Overwrite { leader, follower },
+                    (false, _) => AtomicStep::Acknowledge { leader, follower },
+                    (true, false) => AtomicStep::Replicate { leader, follower },
+                    (true, true) => AtomicStep::Overwrite { leader, follower },
                 }
             };
             let mut after = *state;
@@ -244,7 +244,7 @@ impl Atomic {
         }
     }
 
-    fn commits(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn commits(&self, state: &State, server: usize, next: &mut impl FnMut(AtomicStep, State)) {
         let leader = state.servers[server];
         let group = self.deciding(leader.group);
         let holders = |length: usize| {
@@ -273,7 +273,11 @@ impl Atomic {
         after.servers[server].leads = !leaves;
         let (leader, length) = (server as u8, committed as u8);
         next(
-            if leaves { Step::Leave { leader, length } } else { Step::Commit { leader, length } },
+            if leaves {
+                AtomicStep::Leave { leader, length }
+            } else {
+                AtomicStep::Commit { leader, length }
+            },
             after,
         );
     }

@@ -20,7 +20,7 @@ mod step;
 
 pub use properties::{ALWAYS, Always};
 pub use state::{Cells, Packed, Read, Role, Sent, Server, State};
-pub use step::Step;
+pub use step::MessageStep;
 
 use state::Order;
 
@@ -178,8 +178,8 @@ impl Messages {
         least.expect("there is one order at least")
     }
 
-    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach
-    /// it: a model without steps would keep every property.
+    /// The kinds of steps, in the order of [`MessageStep::mark`], each with whether a search has to
+    /// reach it: a model without steps would keep every property.
     #[must_use]
     pub fn marks(&self) -> [(&'static str, bool); 14] {
         let has_joint_group = self.groups.iter().any(|group| group.is_joint());

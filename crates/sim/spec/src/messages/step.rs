@@ -9,7 +9,7 @@ use crate::atomic::{Entry, Group, Log, Servers};
 /// A step. A server writes the state that its answer depends on before it answers, so that a crash
 /// in between equals a crash before the step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Step {
+pub enum MessageStep {
     /// A server asks for votes in the next term.
     Stand {
         /// The server.
@@ -96,60 +96,68 @@ pub enum Step {
     },
 }
 
-impl Step {
+impl MessageStep {
     /// The kind of the step: an index into [`Messages::marks`].
     #[must_use]
     pub fn mark(self) -> usize {
         match self {
-            Step::Stand { .. } => 0,
-            Step::Vote { .. } => 1,
-            Step::Win { jointly, .. } => 2 + usize::from(jointly),
-            Step::Propose { .. } => 4,
-            Step::Change { .. } => 5,
-            Step::Sync { .. } => 6,
-            Step::Accept { overwrites, .. } => 7 + usize::from(overwrites),
-            Step::Learn { .. } => 9,
-            Step::Commit { .. } => 10,
-            Step::Ask { .. } => 11,
-            Step::Confirm { .. } => 12,
-            Step::Crash { .. } => 13,
+            MessageStep::Stand { .. } => 0,
+            MessageStep::Vote { .. } => 1,
+            MessageStep::Win { jointly, .. } => 2 + usize::from(jointly),
+            MessageStep::Propose { .. } => 4,
+            MessageStep::Change { .. } => 5,
+            MessageStep::Sync { .. } => 6,
+            MessageStep::Accept { overwrites, .. } => 7 + usize::from(overwrites),
+            MessageStep::Learn { .. } => 9,
+            MessageStep::Commit { .. } => 10,
+            MessageStep::Ask { .. } => 11,
+            MessageStep::Confirm { .. } => 12,
+            MessageStep::Crash { .. } => 13,
         }
     }
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for MessageStep {
     /// Servers are named from n0 on.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |server: u8| format!("n{server}");
         match *self {
-            Step::Stand { server, term } => {
+            MessageStep::Stand { server, term } => {
                 write!(f, "{} asks for votes in term {term}", name(server))
             }
-            Step::Vote { voter, candidate, term } => {
+            MessageStep::Vote { voter, candidate, term } => {
                 write!(f, "{} votes for {} in term {term}", name(voter), name(candidate))
             }
-            Step::Win { server, term, .. } => write!(f, "{} leads in term {term}", name(server)),
-            Step::Propose { leader } => write!(f, "{} appends an entry and sends it", name(leader)),
-            Step::Change { leader, to } => {
+            MessageStep::Win { server, term, .. } => {
+                write!(f, "{} leads in term {term}", name(server))
+            }
+            MessageStep::Propose { leader } => {
+                write!(f, "{} appends an entry and sends it", name(leader))
+            }
+            MessageStep::Change { leader, to } => {
                 write!(f, "{} appends the change to group g{to} and sends it", name(leader))
             }
-            Step::Sync { leader } => write!(f, "the entries of {} are on its disk", name(leader)),
-            Step::Accept { follower, term, length, overwrites } => {
+            MessageStep::Sync { leader } => {
+                write!(f, "the entries of {} are on its disk", name(leader))
+            }
+            MessageStep::Accept { follower, term, length, overwrites } => {
                 let how = if overwrites { ", in place of its own" } else { "" };
                 let follower = name(follower);
                 write!(f, "{follower} accepts the first {length} entries of term {term}{how}")
             }
-            Step::Learn { follower, length } => {
+            MessageStep::Learn { follower, length } => {
                 write!(f, "{} hears that the first {length} are committed", name(follower))
             }
-            Step::Commit { leader, length } => {
+            MessageStep::Commit { leader, length } => {
                 write!(f, "{} commits its first {length}", name(leader))
             }
-            Step::Ask { leader, index } => {
+            MessageStep::Ask { leader, index } => {
                 write!(f, "{} is asked for a read index, and takes {index}", name(leader))
             }
-            Step::Confirm { follower } => write!(f, "{} confirms it as its leader", name(follower)),
-            Step::Crash { server } => write!(f, "{} crashes and starts again", name(server)),
+            MessageStep::Confirm { follower } => {
+                write!(f, "{} confirms it as its leader", name(follower))
+            }
+            MessageStep::Crash { server } => write!(f, "{} crashes and starts again", name(server)),
         }
     }
 }
@@ -180,7 +188,7 @@ impl Server {
 
 impl Messages {
     /// Calls `next` with every possible step and the state after it.
-    pub fn steps(&self, state: &State, mut next: impl FnMut(Step, State)) {
+    pub fn steps(&self, state: &State, mut next: impl FnMut(MessageStep, State)) {
         for server in 0..self.servers {
             self.stand(state, server, &mut next);
             self.vote(state, server, &mut next);
@@ -201,7 +209,7 @@ impl Messages {
         }
     }
 
-    fn stand(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn stand(&self, state: &State, server: usize, next: &mut impl FnMut(MessageStep, State)) {
         let candidate = state.servers[server];
         if candidate.role == Role::Leader || candidate.term == self.last_term {
             return;
@@ -213,10 +221,10 @@ impl Messages {
         candidate.write_all();
         after.sent.asked.set(term, server, end(candidate.log));
         after.sent.voted.set(term, server, 1 << server);
-        next(Step::Stand { server: server as u8, term }, after);
+        next(MessageStep::Stand { server: server as u8, term }, after);
     }
 
-    fn vote(&self, state: &State, voter: usize, next: &mut impl FnMut(Step, State)) {
+    fn vote(&self, state: &State, voter: usize, next: &mut impl FnMut(MessageStep, State)) {
         let server = state.servers[voter];
         for term in server.term.max(1)..=self.last_term {
             for candidate in (0..self.servers).filter(|candidate| *candidate != voter) {
@@ -241,12 +249,12 @@ impl Messages {
                 server.write_all();
                 after.sent.voted.set(term, voter, votes | 1 << candidate);
                 let (voter, candidate) = (voter as u8, candidate as u8);
-                next(Step::Vote { voter, candidate, term }, after);
+                next(MessageStep::Vote { voter, candidate, term }, after);
             }
         }
     }
 
-    fn win(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn win(&self, state: &State, server: usize, next: &mut impl FnMut(MessageStep, State)) {
         let candidate = state.servers[server];
         let term = candidate.term;
         let votes =
@@ -261,10 +269,10 @@ impl Messages {
         after.second_leader |= sent.led >> (term - 1) & 1 == 1;
         sent.led |= 1 << (term - 1);
         sent.appended[usize::from(term - 1)] = candidate.log;
-        next(Step::Win { server: server as u8, term, jointly: group.is_joint() }, after);
+        next(MessageStep::Win { server: server as u8, term, jointly: group.is_joint() }, after);
     }
 
-    fn propose(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn propose(&self, state: &State, server: usize, next: &mut impl FnMut(MessageStep, State)) {
         let leader = state.servers[server];
         if leader.log.len() == self.max_entries {
             return;
@@ -279,9 +287,9 @@ impl Messages {
             after.sent.appended[usize::from(leader.term - 1)] = log;
             let leader = server as u8;
             let step = if brings == 0 {
-                Step::Propose { leader }
+                MessageStep::Propose { leader }
             } else {
-                Step::Change { leader, to: brings }
+                MessageStep::Change { leader, to: brings }
             };
             next(step, after);
         }
@@ -297,15 +305,15 @@ impl Messages {
         is_settled && (is_joint || leader.has_committed())
     }
 
-    fn sync(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn sync(&self, state: &State, server: usize, next: &mut impl FnMut(MessageStep, State)) {
         if usize::from(state.servers[server].synced) < state.servers[server].log.len() {
             let mut after = *state;
             after.servers[server].write_all();
-            next(Step::Sync { leader: server as u8 }, after);
+            next(MessageStep::Sync { leader: server as u8 }, after);
         }
     }
 
-    fn accept(&self, state: &State, follower: usize, next: &mut impl FnMut(Step, State)) {
+    fn accept(&self, state: &State, follower: usize, next: &mut impl FnMut(MessageStep, State)) {
         let server = state.servers[follower];
         for term in server.term.max(1)..=self.last_term {
             let was_led = state.sent.led >> (term - 1) & 1 == 1;
@@ -339,7 +347,7 @@ impl Messages {
         term: u8,
         length: usize,
         log: Log,
-        next: &mut impl FnMut(Step, State),
+        next: &mut impl FnMut(MessageStep, State),
     ) {
         let mut after = *state;
         let server = &mut after.servers[follower];
@@ -352,10 +360,10 @@ impl Messages {
         let accepted = state.sent.accepted.get(term, follower).max(length as u8);
         after.sent.accepted.set(term, follower, accepted);
         let (follower, length) = (follower as u8, length as u8);
-        next(Step::Accept { follower, term, length, overwrites }, after);
+        next(MessageStep::Accept { follower, term, length, overwrites }, after);
     }
 
-    fn learn(&self, state: &State, follower: usize, next: &mut impl FnMut(Step, State)) {
+    fn learn(&self, state: &State, follower: usize, next: &mut impl FnMut(MessageStep, State)) {
         let server = state.servers[follower];
         if server.role == Role::Leader || server.term == 0 {
             return;
@@ -371,11 +379,11 @@ impl Messages {
             after.servers[follower].commit = length;
             let shared = server.log.common(state.committed);
             after.contradiction |= shared < usize::from(length);
-            next(Step::Learn { follower: follower as u8, length }, after);
+            next(MessageStep::Learn { follower: follower as u8, length }, after);
         }
     }
 
-    fn commit(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn commit(&self, state: &State, server: usize, next: &mut impl FnMut(MessageStep, State)) {
         let leader = state.servers[server];
         let has = |other: usize, length: usize| {
             if other != server {
@@ -406,11 +414,11 @@ impl Messages {
         if is_left_out && at.is_some_and(|at| at < length) {
             after.servers[server].role = Role::Follower;
         }
-        next(Step::Commit { leader: server as u8, length: length as u8 }, after);
+        next(MessageStep::Commit { leader: server as u8, length: length as u8 }, after);
     }
 
     /// A leader without a committed entry of its own term may lack commits of earlier leaders.
-    fn ask(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn ask(&self, state: &State, server: usize, next: &mut impl FnMut(MessageStep, State)) {
         let leader = state.servers[server];
         let may_answer = leader.has_committed() || self.mistake == Mistake::ReadsBeforeOwnCommit;
         if state.read.term != 0 || state.committed.is_empty() || !may_answer {
@@ -423,10 +431,10 @@ impl Messages {
             least: state.committed.len() as u8,
             confirmed: 1 << server,
         };
-        next(Step::Ask { leader: server as u8, index: leader.commit }, after);
+        next(MessageStep::Ask { leader: server as u8, index: leader.commit }, after);
     }
 
-    fn confirm(&self, state: &State, follower: usize, next: &mut impl FnMut(Step, State)) {
+    fn confirm(&self, state: &State, follower: usize, next: &mut impl FnMut(MessageStep, State)) {
         let Read { term, index, least, confirmed } = state.read;
         let leads = |server: &&Server| server.role == Role::Leader && server.term == term;
         let Some(leader) = state.servers.iter().find(leads) else { return };
@@ -443,10 +451,10 @@ impl Messages {
             after.stale_read |= index < least;
             after.read = Read::default();
         }
-        next(Step::Confirm { follower: follower as u8 }, after);
+        next(MessageStep::Confirm { follower: follower as u8 }, after);
     }
 
-    fn crash(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
+    fn crash(&self, state: &State, server: usize, next: &mut impl FnMut(MessageStep, State)) {
         let before = state.servers[server];
         let mut after = *state;
         let crashed = &mut after.servers[server];
@@ -462,7 +470,7 @@ impl Messages {
             after.read = Read::default();
         }
         after.crashes += 1;
-        next(Step::Crash { server: server as u8 }, after);
+        next(MessageStep::Crash { server: server as u8 }, after);
     }
 
     /// The group in force at a server: the latest one in its log.

@@ -29,7 +29,7 @@ pub type ServerId = u32;
 
 /// An event of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum ServerEvent {
     /// The server started, for the first time or again.
     Start,
     /// It stopped, by itself or not.
@@ -104,7 +104,7 @@ impl Run {
     pub fn step(
         &mut self,
         id: ServerId,
-        event: &Event,
+        event: &ServerEvent,
         after: Option<(&ServerState, &dyn Group)>,
         sent: &[(ServerId, Message)],
     ) -> Result<(), Divergence> {
@@ -119,7 +119,7 @@ impl Run {
     pub fn step_in_detail(
         &mut self,
         id: ServerId,
-        event: &Event,
+        event: &ServerEvent,
         after: Option<(&ServerState, &dyn Group)>,
         sent: &[(ServerId, Message)],
         details: Option<(Detail, &[Detail])>,
@@ -135,7 +135,7 @@ impl Run {
     pub fn step_by_rules(
         &mut self,
         id: ServerId,
-        event: &Event,
+        event: &ServerEvent,
         after: Option<(&ServerState, &dyn Group)>,
         sent: &[(ServerId, Message)],
         details: Option<(Detail, &[Detail])>,
@@ -145,19 +145,19 @@ impl Run {
         }
         let server = &mut self.servers[id as usize];
         match event {
-            Event::Replace => *server = None,
-            Event::Damage => {
+            ServerEvent::Replace => *server = None,
+            ServerEvent::Damage => {
                 self.damaged.insert(id);
             }
-            Event::Stop => {
+            ServerEvent::Stop => {
                 if let Some(server) = server {
                     server.runs = false;
                 }
             }
-            Event::Start | Event::Receive { .. } | Event::Other => {
+            ServerEvent::Start | ServerEvent::Receive { .. } | ServerEvent::Other => {
                 let Some((after, group)) = after else { return Ok(()) };
                 // Most events change nothing, so this saves time.
-                let is_quiet = matches!(event, Event::Other) && sent.is_empty();
+                let is_quiet = matches!(event, ServerEvent::Other) && sent.is_empty();
                 if is_quiet && server.as_ref().is_some_and(|server| server.state == *after) {
                     return Ok(());
                 }
@@ -170,12 +170,12 @@ impl Run {
     fn check_event(
         &mut self,
         id: ServerId,
-        event: &Event,
+        event: &ServerEvent,
         (after, group): (&ServerState, &dyn Group),
         sent: &[(ServerId, Message)],
         details: Option<(Detail, &[Detail])>,
     ) -> Result<(), BrokenRule> {
-        let starts = matches!(event, Event::Start);
+        let starts = matches!(event, ServerEvent::Start);
         let before = self.servers[id as usize].take().filter(|server| server.runs || starts);
         let mut decision = Ok(());
         let (mut server, result) = match before {
@@ -187,7 +187,7 @@ impl Run {
             Some(mut server) => {
                 if let Some((detail, _)) = details {
                     let received = match event {
-                        Event::Receive { from, message } => Some((*from, message, detail)),
+                        ServerEvent::Receive { from, message } => Some((*from, message, detail)),
                         _ => None,
                     };
                     decision = server.expect(id, received, after, group);

@@ -6,7 +6,7 @@ use super::*;
 fn step(
     run: &mut Run,
     id: ServerId,
-    event: &Event,
+    event: &ServerEvent,
     after: &ServerState,
     sent: &[(ServerId, Message)],
 ) -> Result<(), Divergence> {
@@ -27,23 +27,23 @@ fn message(term: u64, body: Body) -> Message {
     Message { term, body }
 }
 
-fn receive(from: ServerId, term: u64, body: Body) -> Event {
-    Event::Receive { from, message: message(term, body) }
+fn receive(from: ServerId, term: u64, body: Body) -> ServerEvent {
+    ServerEvent::Receive { from, message: message(term, body) }
 }
 
 /// Three servers with one entry; n0 leads in term 2 and has one more.
 fn led() -> Run {
     let mut run = Run::default();
     for server in 0..3 {
-        step(&mut run, server, &Event::Start, &follower(1, None, end(1, 1), 1), &[])
+        step(&mut run, server, &ServerEvent::Start, &follower(1, None, end(1, 1), 1), &[])
             .expect("first");
     }
     let first = end(1, 1);
     let candidate = ServerState { role: Role::Candidate, ..follower(2, Some(0), first, 1) };
     let asks = message(2, Body::RequestVote { end: first });
-    step(&mut run, 0, &Event::Other, &candidate, &[(1, asks.clone())]).expect("it stands");
+    step(&mut run, 0, &ServerEvent::Other, &candidate, &[(1, asks.clone())]).expect("it stands");
     let votes = [(0, message(2, Body::Vote { granted: true }))];
-    let asked = Event::Receive { from: 0, message: asks };
+    let asked = ServerEvent::Receive { from: 0, message: asks };
     step(&mut run, 1, &asked, &follower(2, Some(0), first, 1), &votes).expect("it votes");
     let leader = ServerState { role: Role::Leader, end: end(2, 2), ..candidate };
     let vote = receive(1, 2, Body::Vote { granted: true });
@@ -86,7 +86,7 @@ fn a_snapshot_of_a_former_leader_commits_the_entries_that_the_log_has() {
         step(&mut run, 1, &receive(0, 2, body), &took, &[]).expect("it hears the leader");
         let later = follower(3, None, end(2, 2), 1);
         step(&mut run, 1, &receive(2, 3, Body::Other), &later, &[]).expect("it hears of a term");
-        step(&mut run, 1, &Event::Other, &ServerState { commit: 2, ..later }, &[]).is_ok()
+        step(&mut run, 1, &ServerEvent::Other, &ServerState { commit: 2, ..later }, &[]).is_ok()
     };
     assert!(commits_after(Body::Snapshot { end: end(2, 2) }));
     assert!(!commits_after(Body::Snapshot { end: end(1, 2) }), "that is another entry");
@@ -96,8 +96,8 @@ fn a_snapshot_of_a_former_leader_commits_the_entries_that_the_log_has() {
 #[test]
 fn a_divergence_names_the_allowed_steps() {
     let first = end(1, 1);
-    let cases: [(&str, ServerId, Event, ServerState, &str); 6] = [
-        ("a leader commits alone", 0, Event::Other, leader(2), "a quorum"),
+    let cases: [(&str, ServerId, ServerEvent, ServerState, &str); 6] = [
+        ("a leader commits alone", 0, ServerEvent::Other, leader(2), "a quorum"),
         (
             "a second vote",
             1,
@@ -105,11 +105,17 @@ fn a_divergence_names_the_allowed_steps() {
             follower(2, Some(2), first, 1),
             "its one vote, for n0",
         ),
-        ("a term out of nowhere", 2, Event::Other, follower(7, None, first, 1), "Stand in term 2"),
+        (
+            "a term out of nowhere",
+            2,
+            ServerEvent::Other,
+            follower(7, None, first, 1),
+            "Stand in term 2",
+        ),
         (
             "an entry out of nowhere",
             1,
-            Event::Other,
+            ServerEvent::Other,
             follower(2, Some(0), end(2, 2), 1),
             "keep its log",
         ),
@@ -137,12 +143,13 @@ fn a_divergence_names_the_allowed_steps() {
 #[test]
 fn a_crash_keeps_the_vote_that_a_server_sent() {
     let mut run = led();
-    run.step(1, &Event::Stop, None, &[]).expect("it may");
-    let forgot = step(&mut run, 1, &Event::Start, &follower(2, None, end(1, 1), 1), &[]);
+    run.step(1, &ServerEvent::Stop, None, &[]).expect("it may");
+    let forgot = step(&mut run, 1, &ServerEvent::Start, &follower(2, None, end(1, 1), 1), &[]);
     assert!(forgot.is_err(), "it has voted");
     let mut run = led();
-    run.step(1, &Event::Stop, None, &[]).expect("it may");
-    step(&mut run, 1, &Event::Start, &follower(2, Some(0), end(1, 1), 1), &[]).expect("it knows");
+    run.step(1, &ServerEvent::Stop, None, &[]).expect("it may");
+    step(&mut run, 1, &ServerEvent::Start, &follower(2, Some(0), end(1, 1), 1), &[])
+        .expect("it knows");
 }
 
 #[test]
@@ -154,9 +161,9 @@ fn a_crash_may_lose_a_candidates_unsynced_term() {
     step(&mut run, 1, &receive(0, 2, entries(&[2], 1)), &took, &says_so).expect("it accepts");
     // It asks nobody for a vote before its new term is on its disk.
     let stands = ServerState { term: 3, vote: Some(1), role: Role::Candidate, ..took };
-    step(&mut run, 1, &Event::Other, &stands, &[]).expect("it stands");
-    run.step(1, &Event::Stop, None, &[]).expect("it may");
-    step(&mut run, 1, &Event::Start, &took, &[]).expect("the new term was not on its disk");
+    step(&mut run, 1, &ServerEvent::Other, &stands, &[]).expect("it stands");
+    run.step(1, &ServerEvent::Stop, None, &[]).expect("it may");
+    step(&mut run, 1, &ServerEvent::Start, &took, &[]).expect("the new term was not on its disk");
     step(&mut run, 0, &receive(1, 2, accepted), &leader(2), &[]).expect("it commits");
     let heard = receive(0, 2, Body::Commit { commit: 2 });
     let too_much = ServerState { end: end(2, 3), commit: 3, ..took };
@@ -171,16 +178,16 @@ fn damage_may_bring_a_truncated_log_back() {
     step(&mut run, 1, &receive(0, 2, entries(&[2], 1)), &old, &[]).expect("it accepts");
     let new = follower(3, None, end(3, 2), 1);
     step(&mut run, 1, &receive(2, 3, entries(&[3], 1)), &new, &[]).expect("it takes another");
-    let mut restart = |event: Option<Event>, after: &ServerState| {
-        run.step(1, &Event::Stop, None, &[]).expect("it may");
+    let mut restart = |event: Option<ServerEvent>, after: &ServerState| {
+        run.step(1, &ServerEvent::Stop, None, &[]).expect("it may");
         if let Some(event) = event {
             run.step(1, &event, None, &[]).expect("it may");
         }
-        step(&mut run, 1, &Event::Start, after, &[])
+        step(&mut run, 1, &ServerEvent::Start, after, &[])
     };
     restart(None, &new).expect("it has that");
     restart(None, &ServerState { end: end(2, 2), ..new }).expect_err("it has replaced that");
-    restart(Some(Event::Damage), &ServerState { end: end(2, 2), ..new })
+    restart(Some(ServerEvent::Damage), &ServerState { end: end(2, 2), ..new })
         .expect("that may be there");
     let heartbeat = receive(2, 3, Body::Heartbeat { commit: 1 });
     step(&mut run, 1, &heartbeat, &ServerState { end: end(2, 2), ..new }, &[])
@@ -198,7 +205,7 @@ fn exchange(
     sent: Option<Said>,
 ) -> Result<(), Divergence> {
     let group = Voters { voters: vec![0, 1, 2], outgoing: Vec::new() };
-    let (event, detail) = got.map_or((Event::Other, Detail::None), |(term, body, detail)| {
+    let (event, detail) = got.map_or((ServerEvent::Other, Detail::None), |(term, body, detail)| {
         (receive(1 - id, term, body), detail)
     });
     let (sent, details): (Vec<_>, Vec<_>) = sent
@@ -271,8 +278,8 @@ fn a_server_that_has_lost_acknowledged_entries_votes_only_for_a_log_that_has_the
         let (append, accepted) = (entries(&[2], 1), Body::Accepted { matched: 2 });
         let [append, accepted] = [append, accepted].map(|body| Some((2, body, Detail::None)));
         exchange(&mut run, 1, append, &follower(2, Some(0), end(2, 2), 1), accepted).unwrap();
-        run.step(1, &Event::Damage, None, &[]).unwrap();
-        step(&mut run, 1, &Event::Start, &follower(2, Some(0), kept, 1), &[]).unwrap();
+        run.step(1, &ServerEvent::Damage, None, &[]).unwrap();
+        step(&mut run, 1, &ServerEvent::Start, &follower(2, Some(0), kept, 1), &[]).unwrap();
         let asks = (3, Body::RequestVote { end: candidate }, Detail::None);
         assert_eq!(
             exchange(&mut run, 1, Some(asks), &follower(3, Some(0), kept, 1), None).is_ok(),

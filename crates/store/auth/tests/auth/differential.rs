@@ -22,7 +22,7 @@ struct Twin {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum AuthCall {
     Enable,
     Disable,
     UserAdd(&'static str),
@@ -39,7 +39,7 @@ enum Step {
 
 impl Twin {
     /// Applies a step, and returns whether it was accepted.
-    fn take(&mut self, by: Option<&'static str>, step: Step) -> bool {
+    fn take(&mut self, by: Option<&'static str>, step: AuthCall) -> bool {
         let is_root = by
             .is_some_and(|name| self.users.contains(&name) && self.held.contains(&(name, "root")));
         if self.enabled && !is_root {
@@ -49,22 +49,22 @@ impl Twin {
         let role_exists = |name| self.roles.contains(&name);
         let mut counts = true;
         match step {
-            Step::Enable if enabled => counts = false,
-            Step::Enable if !user_exists("root") || !self.held.contains(&("root", "root")) => {
+            AuthCall::Enable if enabled => counts = false,
+            AuthCall::Enable if !user_exists("root") || !self.held.contains(&("root", "root")) => {
                 return false;
             }
-            Step::Enable => (self.enabled, counts) = (true, false),
-            Step::Disable => (self.enabled, counts) = (false, enabled),
-            Step::UserAdd(name) if name.is_empty() || user_exists(name) => return false,
-            Step::UserAdd(name) => self.users.push(name),
-            Step::UserDelete(name) if !user_exists(name) || enabled && name == "root" => {
+            AuthCall::Enable => (self.enabled, counts) = (true, false),
+            AuthCall::Disable => (self.enabled, counts) = (false, enabled),
+            AuthCall::UserAdd(name) if name.is_empty() || user_exists(name) => return false,
+            AuthCall::UserAdd(name) => self.users.push(name),
+            AuthCall::UserDelete(name) if !user_exists(name) || enabled && name == "root" => {
                 return false;
             }
-            Step::UserDelete(name) => {
+            AuthCall::UserDelete(name) => {
                 self.users.retain(|user| *user != name);
                 self.held.retain(|(user, _)| *user != name);
             }
-            Step::Grant(name, role) => {
+            AuthCall::Grant(name, role) => {
                 if !user_exists(name) || role != "root" && !role_exists(role) {
                     return false;
                 }
@@ -73,24 +73,24 @@ impl Twin {
                     self.held.push((name, role));
                 }
             }
-            Step::Revoke(name, role) => {
+            AuthCall::Revoke(name, role) => {
                 if !self.held.contains(&(name, role)) || enabled && (name, role) == ("root", "root")
                 {
                     return false;
                 }
                 self.held.retain(|held| *held != (name, role));
             }
-            Step::RoleAdd(name) if name.is_empty() || role_exists(name) => return false,
-            Step::RoleAdd(name) => self.roles.push(name),
-            Step::RoleDelete(name) if !role_exists(name) || enabled && name == "root" => {
+            AuthCall::RoleAdd(name) if name.is_empty() || role_exists(name) => return false,
+            AuthCall::RoleAdd(name) => self.roles.push(name),
+            AuthCall::RoleDelete(name) if !role_exists(name) || enabled && name == "root" => {
                 return false;
             }
-            Step::RoleDelete(name) => {
+            AuthCall::RoleDelete(name) => {
                 self.roles.retain(|role| *role != name);
                 self.held.retain(|(_, role)| *role != name);
                 self.permissions.retain(|(role, _)| *role != name);
             }
-            Step::Permit(role, kind, key, range_end) => {
+            AuthCall::Permit(role, kind, key, range_end) => {
                 let is_range = range_end.is_empty() || range_end == "\0" || key < range_end;
                 if !role_exists(role) || key.is_empty() || !is_range {
                     return false;
@@ -99,14 +99,14 @@ impl Twin {
                 let (key, range_end) = (Bytes::from(key), Bytes::from(range_end));
                 self.permissions.push((role, Permission { kind, key, range_end }));
             }
-            Step::Forbid(role, key, range_end) => {
+            AuthCall::Forbid(role, key, range_end) => {
                 let before = self.permissions.len();
                 self.permissions.retain(|known| !is_for(known, role, key, range_end));
                 if self.permissions.len() == before {
                     return false;
                 }
             }
-            Step::Restore => counts = false,
+            AuthCall::Restore => counts = false,
         }
         self.changes += u64::from(counts);
         true
@@ -132,47 +132,51 @@ fn is_for(known: &(&'static str, Permission), role: &str, key: &str, range_end: 
     known.0 == role && known.1.key == key && known.1.range_end == range_end
 }
 
-fn request(step: Step) -> Option<Request> {
+fn request(step: AuthCall) -> Option<Request> {
     let (text, bytes) = (str::to_owned, Bytes::from_static);
     Some(match step {
-        Step::Enable => Request::Enable,
-        Step::Disable => Request::Disable,
-        Step::UserAdd(name) => Request::UserAdd { name: text(name), password: None },
-        Step::UserDelete(name) => Request::UserDelete { name: text(name) },
-        Step::Grant(name, role) => Request::UserGrantRole { name: text(name), role: text(role) },
-        Step::Revoke(name, role) => Request::UserRevokeRole { name: text(name), role: text(role) },
-        Step::RoleAdd(name) => Request::RoleAdd { name: text(name) },
-        Step::RoleDelete(name) => Request::RoleDelete { name: text(name) },
-        Step::Permit(role, kind, key, end) => {
+        AuthCall::Enable => Request::Enable,
+        AuthCall::Disable => Request::Disable,
+        AuthCall::UserAdd(name) => Request::UserAdd { name: text(name), password: None },
+        AuthCall::UserDelete(name) => Request::UserDelete { name: text(name) },
+        AuthCall::Grant(name, role) => {
+            Request::UserGrantRole { name: text(name), role: text(role) }
+        }
+        AuthCall::Revoke(name, role) => {
+            Request::UserRevokeRole { name: text(name), role: text(role) }
+        }
+        AuthCall::RoleAdd(name) => Request::RoleAdd { name: text(name) },
+        AuthCall::RoleDelete(name) => Request::RoleDelete { name: text(name) },
+        AuthCall::Permit(role, kind, key, end) => {
             let (key, range_end) = (bytes(key.as_bytes()), bytes(end.as_bytes()));
             let permission = Some(Permission { kind, key, range_end });
             Request::RoleGrantPermission { name: text(role), permission }
         }
-        Step::Forbid(role, key, end) => {
+        AuthCall::Forbid(role, key, end) => {
             let (key, range_end) = (bytes(key.as_bytes()), bytes(end.as_bytes()));
             Request::RoleRevokePermission { name: text(role), key, range_end }
         }
-        Step::Restore => return None,
+        AuthCall::Restore => return None,
     })
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = AuthCall> {
     let name = || prop::sample::select(&NAMES[..]);
     let end = || prop::sample::select(&ENDS[..]);
     let kinds = [PermissionKind::Read, PermissionKind::Write, PermissionKind::ReadWrite];
     let kind = prop::sample::select(kinds.to_vec());
     prop_oneof![
-        3 => Just(Step::Enable),
-        1 => Just(Step::Disable),
-        4 => name().prop_map(Step::UserAdd),
-        1 => name().prop_map(Step::UserDelete),
-        6 => (name(), name()).prop_map(|(name, role)| Step::Grant(name, role)),
-        1 => (name(), name()).prop_map(|(name, role)| Step::Revoke(name, role)),
-        4 => name().prop_map(Step::RoleAdd),
-        1 => name().prop_map(Step::RoleDelete),
-        8 => (name(), kind, end(), end()).prop_map(|(r, k, key, end)| Step::Permit(r, k, key, end)),
-        2 => (name(), end(), end()).prop_map(|(role, key, end)| Step::Forbid(role, key, end)),
-        1 => Just(Step::Restore),
+        3 => Just(AuthCall::Enable),
+        1 => Just(AuthCall::Disable),
+        4 => name().prop_map(AuthCall::UserAdd),
+        1 => name().prop_map(AuthCall::UserDelete),
+        6 => (name(), name()).prop_map(|(name, role)| AuthCall::Grant(name, role)),
+        1 => (name(), name()).prop_map(|(name, role)| AuthCall::Revoke(name, role)),
+        4 => name().prop_map(AuthCall::RoleAdd),
+        1 => name().prop_map(AuthCall::RoleDelete),
+        8 => (name(), kind, end(), end()).prop_map(|(r, k, key, end)| AuthCall::Permit(r, k, key, end)),
+        2 => (name(), end(), end()).prop_map(|(role, key, end)| AuthCall::Forbid(role, key, end)),
+        1 => Just(AuthCall::Restore),
     ]
 }
 

@@ -13,7 +13,7 @@
 use std::collections::VecDeque;
 
 use quorate_mvcc::ChunkId;
-use quorate_raft::{Event, LogIndex, NodeId, ProtocolView};
+use quorate_raft::{LogIndex, NodeId, ProtocolView, RaftEvent};
 
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::DiskQueue;
@@ -181,7 +181,7 @@ impl DiskStall {
                 // A leader takes no entries while it hands over, and a repair may need one.
                 self.leads_since = Some(self.now);
             }
-            actions.push(Action::Step(Event::Transfer { to }));
+            actions.push(Action::Step(RaftEvent::Transfer { to }));
         } else {
             // The followers may have been slow too, and have recovered since: a new entry shows it.
             actions.push(Action::AddEntry);

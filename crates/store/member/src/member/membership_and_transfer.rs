@@ -2,7 +2,7 @@
 //! leadership.
 
 use bytes::Bytes;
-use quorate_raft::{Event, NodeId};
+use quorate_raft::{NodeId, RaftEvent};
 
 use super::Member;
 use super::requests::validate;
@@ -56,7 +56,7 @@ impl Member {
             let id = self.requests.proposals.next_id();
             self.forward_to_leader(leader, id, &Request::TransferLeadership(to));
         } else if to != own {
-            self.step(Event::Transfer { to });
+            self.step(RaftEvent::Transfer { to });
         }
         self.requests.transfers.wait(token, to, deadline);
         Ok(())
@@ -80,7 +80,7 @@ impl Member {
         }
         if let Request::TransferLeadership(to) = request {
             if to != config.id && raft.view().configuration.is_voter(to) {
-                self.step(Event::Transfer { to });
+                self.step(RaftEvent::Transfer { to });
             }
             return;
         }

@@ -20,7 +20,7 @@ mod transient_states;
 use std::collections::VecDeque;
 
 use quorate_mvcc::{Store, Watches};
-use quorate_raft::{Body, Event, LogIndex, NodeId, Raft, TimerKind};
+use quorate_raft::{Body, LogIndex, NodeId, Raft, RaftEvent, TimerKind};
 use quorate_vfs::Disk;
 
 use crate::action_queue::{Action, Actions};
@@ -187,8 +187,8 @@ impl Member {
         // A learner may know of entries that this member has forgotten.
         let consensus = &member.core.consensus;
         if consensus.raft.may_stand_at_start() && consensus.repair_peers().is_empty() {
-            member.step(Event::Timer(TimerKind::Election));
-            member.step(Event::Timer(TimerKind::Jitter));
+            member.step(RaftEvent::Timer(TimerKind::Election));
+            member.step(RaftEvent::Timer(TimerKind::Jitter));
         }
         member.peer_logs.survey(&mut member.core, &mut member.actions);
         member.carry_out_actions();
@@ -365,7 +365,7 @@ impl Member {
                 self.snapshots.fetch_from_leader(message, &payloads, &damaged, core, actions, disk);
             }
             PeerMessage::Raft { message, payloads } => {
-                self.step_with(Event::Message(message), &payloads, None);
+                self.step_with(RaftEvent::Message(message), &payloads, None);
             }
             PeerMessage::Store { from, message, .. } => {
                 self.handle_store_message(from, message, disk);
@@ -429,11 +429,11 @@ impl Member {
         match timer {
             Timer::Election => {
                 self.follower_health.note(&self.core);
-                self.step(Event::Timer(TimerKind::Election));
+                self.step(RaftEvent::Timer(TimerKind::Election));
             }
-            Timer::Jitter => self.step(Event::Timer(TimerKind::Jitter)),
+            Timer::Jitter => self.step(RaftEvent::Timer(TimerKind::Jitter)),
             Timer::Heartbeat => {
-                self.step(Event::Timer(TimerKind::Heartbeat));
+                self.step(RaftEvent::Timer(TimerKind::Heartbeat));
                 self.disk_stall.hand_over_if_stalled(&self.core, &mut self.actions);
             }
             Timer::Housekeeping => self.expire_requests(),
@@ -463,7 +463,7 @@ impl Member {
             self.snapshots.note_arrival(batch, &mut self.core);
         }
         if let Some(written) = written {
-            self.step(Event::Persisted(written));
+            self.step(RaftEvent::Persisted(written));
             while let Some(message) = self.core.consensus.release(written) {
                 self.outputs.push_back(Output::Send(message));
             }
@@ -599,7 +599,7 @@ impl Member {
                 Action::AddEntry => self.add_entry(),
                 Action::Step(event) => self.step(event),
                 Action::Install(message, state) => {
-                    self.step_with(Event::Message(message), &[], Some(state));
+                    self.step_with(RaftEvent::Message(message), &[], Some(state));
                 }
                 Action::ReportDamage(damage) => self.maintenance.note_damage(damage),
                 Action::ReplaceSnapshot => self.snapshots.replace_newest(),

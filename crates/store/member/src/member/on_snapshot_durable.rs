@@ -1,7 +1,7 @@
 //! Compacts the log, or replaces the store, once a snapshot is durable.
 
 use quorate_mvcc::Damage;
-use quorate_raft::{Event, LogIndex, ProgressState, Snapshot};
+use quorate_raft::{LogIndex, ProgressState, RaftEvent, Snapshot};
 use quorate_vfs::{Disk, DiskError};
 
 use super::Member;
@@ -45,7 +45,7 @@ impl Member {
         let journal = &self.core.consensus.journal;
         let through = journal.last_compactable(snapshot, entries, snapshot_bytes / 2);
         self.snapshots.keep(state);
-        self.step(Event::Compact { snapshot, through });
+        self.step(RaftEvent::Compact { snapshot, through });
         self.core.consensus.journal.compact(through);
         self.snapshots.release_old(&mut self.core);
     }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_raft::{
-    Body, DropReason, Effect, Event, IoId, List, LogIndex, MembershipChange, Message, TimerKind,
+    Body, DropReason, Effect, IoId, List, LogIndex, MembershipChange, Message, RaftEvent, TimerKind,
 };
 
 use super::Member;
@@ -11,7 +11,7 @@ use crate::consensus::log_journal::StoredSnapshot;
 
 impl Member {
     /// Passes an event without payloads to Raft.
-    pub(super) fn step(&mut self, event: Event) {
+    pub(super) fn step(&mut self, event: RaftEvent) {
         self.step_with(event, &[], None);
     }
 
@@ -19,20 +19,22 @@ impl Member {
     /// reason if Raft drops a proposal.
     pub(super) fn step_with(
         &mut self,
-        event: Event,
+        event: RaftEvent,
         payloads: &[Bytes],
         snapshot: Option<StoredSnapshot>,
     ) -> Option<DropReason> {
         let raft = &mut self.core.consensus.raft;
         let first = match &event {
-            Event::Message(message) => match &message.body {
+            RaftEvent::Message(message) => match &message.body {
                 Body::Append { previous_index, entries, .. } => {
                     assert_eq!(entries.len(), payloads.len(), "each entry comes with its payload");
                     previous_index.next()
                 }
                 _ => LogIndex::ZERO,
             },
-            Event::Propose { .. } | Event::ProposeChange { .. } => raft.log().last_index().next(),
+            RaftEvent::Propose { .. } | RaftEvent::ProposeChange { .. } => {
+                raft.log().last_index().next()
+            }
             _ => LogIndex::ZERO,
         };
         raft.handle(event);
@@ -42,7 +44,7 @@ impl Member {
     /// Proposes a write to Raft, as the leader.
     pub(super) fn propose(&mut self, payload: Bytes) -> Result<(), DropReason> {
         let sizes = List::from(payload.len() as u32);
-        self.step_with(Event::Propose { sizes }, &[payload], None).map_or(Ok(()), Err)
+        self.step_with(RaftEvent::Propose { sizes }, &[payload], None).map_or(Ok(()), Err)
     }
 
     /// Hands a change of the membership to consensus.
@@ -51,7 +53,7 @@ impl Member {
         change: MembershipChange,
         payload: Bytes,
     ) -> Result<(), DropReason> {
-        let event = Event::ProposeChange { change, size: payload.len() as u32 };
+        let event = RaftEvent::ProposeChange { change, size: payload.len() as u32 };
         self.step_with(event, &[payload], None).map_or(Ok(()), Err)
     }
 

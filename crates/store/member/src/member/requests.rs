@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use quorate_auth::{AuthRevision, Error as AuthError, Request as AuthRequest};
 use quorate_mvcc::Damage;
-use quorate_raft::{Event, NodeId, ReadId};
+use quorate_raft::{NodeId, RaftEvent, ReadId};
 use quorate_vfs::Disk;
 
 use super::Member;
@@ -211,8 +211,8 @@ impl Member {
         self.peer_logs.repeat_question(&self.core, &mut self.actions);
         self.carry_out_actions();
         let event = match self.core.consensus.read_lease.at(self.core.now) {
-            Some(round) => Event::LeaseRead { id, round },
-            None => Event::Read(id),
+            Some(round) => RaftEvent::LeaseRead { id, round },
+            None => RaftEvent::Read(id),
         };
         self.step(event);
     }

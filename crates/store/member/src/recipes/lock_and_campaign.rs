@@ -7,7 +7,7 @@ use quorate_mvcc::{
 };
 
 use super::{
-    Departure, LockKey, RecipeError, Step, definite_result, first_keys, keys_under, read,
+    Departure, LockKey, RecipeError, RecipeStep, definite_result, first_keys, keys_under, read,
     unchanged_since,
 };
 use crate::api::error::Error;
@@ -57,13 +57,13 @@ impl Acquisition {
 
     /// The next step.
     #[must_use]
-    pub fn next(&self) -> Step<Result<LockKey, RecipeError>> {
+    pub fn next(&self) -> RecipeStep<Result<LockKey, RecipeError>> {
         match &self.state {
-            State::Entering => Step::Ask(self.write(Revision(0), None)),
-            State::Claiming(seen) => Step::Ask(self.write(*seen, Some(self.preceding()))),
-            State::Looking => Step::Ask(self.look()),
-            State::Waiting(watch) => Step::Wait(watch.clone()),
-            State::Over(result) => Step::Done(result.map(|()| self.place.clone())),
+            State::Entering => RecipeStep::Ask(self.write(Revision(0), None)),
+            State::Claiming(seen) => RecipeStep::Ask(self.write(*seen, Some(self.preceding()))),
+            State::Looking => RecipeStep::Ask(self.look()),
+            State::Waiting(watch) => RecipeStep::Wait(watch.clone()),
+            State::Over(result) => RecipeStep::Done(result.map(|()| self.place.clone())),
         }
     }
 

@@ -45,7 +45,7 @@ pub use unlock_and_resign::Departure;
 
 /// The next step of a recipe.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step<T> {
+pub enum RecipeStep<T> {
     /// Send this request to any member, and pass the result to `answered`.
     Ask(Request),
     /// Watch until there is an event or the watch ends, then call `woken`.

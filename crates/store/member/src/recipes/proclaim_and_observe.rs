@@ -6,7 +6,7 @@ use quorate_mvcc::{
     TxnResponse, WatchRequest,
 };
 
-use super::{LockKey, RecipeError, Step, definite_result, keys_under};
+use super::{LockKey, RecipeError, RecipeStep, definite_result, keys_under};
 use crate::api::error::Error;
 use crate::api::request::{Request, Response, ResponseBody};
 
@@ -82,11 +82,11 @@ impl Observation {
 
     /// The next step. It ends only if it cannot continue.
     #[must_use]
-    pub fn next(&self) -> Step<RecipeError> {
+    pub fn next(&self) -> RecipeStep<RecipeError> {
         match &self.state {
-            State::Looking => Step::Ask(leader(&self.name)),
-            State::Waiting(watch) => Step::Wait(watch.clone()),
-            State::Over(error) => Step::Done(*error),
+            State::Looking => RecipeStep::Ask(leader(&self.name)),
+            State::Waiting(watch) => RecipeStep::Wait(watch.clone()),
+            State::Over(error) => RecipeStep::Done(*error),
         }
     }
 

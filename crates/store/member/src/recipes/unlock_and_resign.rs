@@ -4,7 +4,8 @@ use bytes::Bytes;
 use quorate_mvcc::{DeleteRangeRequest, KeyValue, RequestOp, Revision, TxnRequest};
 
 use super::{
-    LockKey, RecipeError, Step, definite_result, exists_since, first_keys, read, unchanged_since,
+    LockKey, RecipeError, RecipeStep, definite_result, exists_since, first_keys, read,
+    unchanged_since,
 };
 use crate::api::error::Error;
 use crate::api::request::{Request, Response, ResponseBody};
@@ -54,19 +55,19 @@ impl Departure {
 
     /// The next step. It never waits for anything.
     #[must_use]
-    pub fn next(&self) -> Step<Result<(), RecipeError>> {
+    pub fn next(&self) -> RecipeStep<Result<(), RecipeError>> {
         let key = &self.key;
         match self.state {
-            State::Looking => Step::Ask(Request::Range(read(key))),
+            State::Looking => RecipeStep::Ask(Request::Range(read(key))),
             State::Leaving { created, written } => {
                 let delete = DeleteRangeRequest { key: key.clone(), ..Default::default() };
-                Step::Ask(Request::Txn(TxnRequest {
+                RecipeStep::Ask(Request::Txn(TxnRequest {
                     compare: vec![exists_since(key, created), unchanged_since(key, written)],
                     success: vec![RequestOp::DeleteRange(delete)],
                     failure: vec![RequestOp::Range(read(key))],
                 }))
             }
-            State::Over(result) => Step::Done(result),
+            State::Over(result) => RecipeStep::Done(result),
         }
     }
 

@@ -6,8 +6,8 @@ use quorate_mvcc::{KeyValue, Revision, WatchRequest};
 use super::cluster_harness::{Group, get, value};
 use super::leases::{grant, id, revoke};
 use quorate_member::recipes::{
-    Acquisition, Departure, LockKey, Observation, RecipeError, Step, leader, led_by, proclaim,
-    proclaimed,
+    Acquisition, Departure, LockKey, Observation, RecipeError, RecipeStep, leader, led_by,
+    proclaim, proclaimed,
 };
 use quorate_member::{Error, Request, Response, ResponseBody};
 
@@ -29,10 +29,13 @@ fn ask(group: &mut Group, request: Request) -> Result<Response, Error> {
 }
 
 /// Carries out the requests of an acquisition until it has to wait, or is over.
-fn go_on(group: &mut Group, acquisition: &mut Acquisition) -> Step<Result<LockKey, RecipeError>> {
+fn go_on(
+    group: &mut Group,
+    acquisition: &mut Acquisition,
+) -> RecipeStep<Result<LockKey, RecipeError>> {
     loop {
         match acquisition.next() {
-            Step::Ask(request) => acquisition.answered(ask(group, request)),
+            RecipeStep::Ask(request) => acquisition.answered(ask(group, request)),
             step => return step,
         }
     }
@@ -40,7 +43,7 @@ fn go_on(group: &mut Group, acquisition: &mut Acquisition) -> Step<Result<LockKe
 
 fn held(group: &mut Group, acquisition: &mut Acquisition) -> LockKey {
     match go_on(group, acquisition) {
-        Step::Done(Ok(place)) => place,
+        RecipeStep::Done(Ok(place)) => place,
         step => panic!("it does not hold the name: {step:?}"),
     }
 }
@@ -48,7 +51,7 @@ fn held(group: &mut Group, acquisition: &mut Acquisition) -> LockKey {
 /// The key for whose deletion the acquisition waits.
 fn waits_for(group: &mut Group, acquisition: &mut Acquisition) -> Bytes {
     match go_on(group, acquisition) {
-        Step::Wait(watch) => {
+        RecipeStep::Wait(watch) => {
             let now = group.members[0].store().revision();
             assert_eq!((watch.start, watch.no_put), (Some(now.next()), true));
             watch.key
@@ -58,10 +61,10 @@ fn waits_for(group: &mut Group, acquisition: &mut Acquisition) -> Bytes {
 }
 
 fn leave(group: &mut Group, mut departure: Departure) {
-    while let Step::Ask(request) = departure.next() {
+    while let RecipeStep::Ask(request) = departure.next() {
         departure.answered(ask(group, request));
     }
-    assert_eq!(departure.next(), Step::Done(Ok(())));
+    assert_eq!(departure.next(), RecipeStep::Done(Ok(())));
 }
 
 fn txn(result: Result<Response, Error>) -> quorate_mvcc::TxnResponse {
@@ -115,7 +118,7 @@ fn a_waiting_client_whose_lease_ended_holds_nothing() {
     group.write([revoke(2)]);
     leave(&mut group, Departure::unlock(place.key));
     second.woken();
-    let expired = Step::Done(Err(RecipeError::SessionExpired));
+    let expired = RecipeStep::Done(Err(RecipeError::SessionExpired));
     assert_eq!(go_on(&mut group, &mut second), expired);
     assert_eq!(
         go_on(&mut group, &mut Acquisition::lock(name(), id(2))),
@@ -129,20 +132,20 @@ fn a_waiting_client_whose_lease_ended_holds_nothing() {
 fn a_request_of_unknown_outcome_is_repeated_and_happens_once() {
     let mut group = with_leases(1);
     let mut acquisition = Acquisition::lock(name(), id(1));
-    let Step::Ask(enter) = acquisition.next() else { panic!("it asks for its key") };
+    let RecipeStep::Ask(enter) = acquisition.next() else { panic!("it asks for its key") };
     let entered = txn(ask(&mut group, enter.clone())).revision;
     acquisition.answered(Err(Error::TimedOut));
-    assert_eq!(acquisition.next(), Step::Ask(enter));
+    assert_eq!(acquisition.next(), RecipeStep::Ask(enter));
     let place = held(&mut group, &mut acquisition);
     assert_eq!(place.revision, entered);
 
     // The delete takes effect once more when the same lease holds the name again.
     let mut departure = Departure::unlock(place.key.clone());
-    let Step::Ask(look) = departure.next() else { panic!("it looks for its key") };
+    let RecipeStep::Ask(look) = departure.next() else { panic!("it looks for its key") };
     departure.answered(ask(&mut group, look));
-    let Step::Ask(delete) = departure.next() else { panic!("it deletes its key") };
+    let RecipeStep::Ask(delete) = departure.next() else { panic!("it deletes its key") };
     departure.answered(ask(&mut group, delete.clone()));
-    assert_eq!(departure.next(), Step::Done(Ok(())));
+    assert_eq!(departure.next(), RecipeStep::Done(Ok(())));
     let again = held(&mut group, &mut Acquisition::lock(name(), id(1)));
     assert!(!txn(ask(&mut group, delete)).succeeded);
     assert_eq!(value(ask(&mut group, get("name/1"))), Some(Bytes::new()));
@@ -174,9 +177,9 @@ fn an_observer_receives_each_leaders_latest_value_once() {
     let mut observation = Observation::of(name());
     let mut hear = |group: &mut Group| {
         observation.woken();
-        let Step::Ask(request) = observation.next() else { panic!("it looks who leads") };
+        let RecipeStep::Ask(request) = observation.next() else { panic!("it looks who leads") };
         let word = observation.answered(ask(group, request));
-        let Step::Wait(watch) = observation.next() else { panic!("it waits for more") };
+        let RecipeStep::Wait(watch) = observation.next() else { panic!("it waits for more") };
         (word.map(|word| word.value), watch)
     };
     let (word, watch) = hear(&mut group);
@@ -211,9 +214,9 @@ fn abandon(group: &mut Group, call: &Acquisition) {
     }
 }
 
-fn pending<T: std::fmt::Debug>(step: Step<T>) -> Request {
+fn pending<T: std::fmt::Debug>(step: RecipeStep<T>) -> Request {
     match step {
-        Step::Ask(request) => request,
+        RecipeStep::Ask(request) => request,
         step => panic!("it asks for nothing: {step:?}"),
     }
 }
@@ -319,7 +322,7 @@ fn guarantee_36_an_abandoned_campaign_neither_deposes_a_leader_nor_changes_its_v
         }
         leave(&mut group, Departure::resign(&first));
         let place = held(&mut group, &mut campaign(2, "new"));
-        if let Step::Ask(late) = abandoned.next() {
+        if let RecipeStep::Ask(late) = abandoned.next() {
             abandoned.answered(ask(&mut group, late));
         }
         abandon(&mut group, &abandoned);

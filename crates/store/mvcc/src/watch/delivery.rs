@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_vfs::Disk;
 
-use super::messages::{Event, EventKind, WatchNews};
+use super::messages::{ChangeEvent, EventKind, WatchNews};
 use super::watcher_index::WatcherIndex;
 use super::{Watcher, WatcherId, WatcherState, Watches};
 use crate::response::KeyValue;
@@ -20,7 +20,7 @@ use crate::store::Store;
 /// Events to deliver, in the order of the changes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct EventBatch {
-    events: Vec<(WatcherId, Arc<Event>)>,
+    events: Vec<(WatcherId, Arc<ChangeEvent>)>,
     /// The size of the events in memory, in bytes: with previous values, and each event once.
     pub(super) bytes: u64,
     /// The watchers that a damaged record blocks, each with the record's revision.
@@ -145,7 +145,7 @@ impl EventBatch {
     }
 
     /// The events of each watcher. The watcher with the oldest event comes first.
-    fn by_watcher(&mut self) -> Vec<(WatcherId, Vec<Arc<Event>>)> {
+    fn by_watcher(&mut self) -> Vec<(WatcherId, Vec<Arc<ChangeEvent>>)> {
         let stopped = &self.stopped;
         if !stopped.is_empty() {
             self.events.retain(|(id, event)| {
@@ -153,7 +153,7 @@ impl EventBatch {
             });
         }
         self.events.sort_by_key(|(id, _)| *id);
-        let mut by_watcher: Vec<(WatcherId, Vec<Arc<Event>>)> = Vec::new();
+        let mut by_watcher: Vec<(WatcherId, Vec<Arc<ChangeEvent>>)> = Vec::new();
         for (id, event) in self.events.drain(..) {
             match by_watcher.last_mut() {
                 Some((last, events)) if *last == id => events.push(event),
@@ -173,13 +173,13 @@ impl Watcher {
     }
 }
 
-fn event(record: &Record, prev_kv: Option<KeyValue>) -> Event {
+fn event(record: &Record, prev_kv: Option<KeyValue>) -> ChangeEvent {
     if record.is_tombstone {
         let (key, mod_revision) = (record.kv.key.clone(), record.revision.main);
         let kv = KeyValue { key, mod_revision, ..KeyValue::default() };
-        return Event { kind: EventKind::Delete, kv, prev_kv };
+        return ChangeEvent { kind: EventKind::Delete, kv, prev_kv };
     }
-    Event { kind: EventKind::Put, kv: record.kv.clone(), prev_kv }
+    ChangeEvent { kind: EventKind::Put, kv: record.kv.clone(), prev_kv }
 }
 
 impl Watches {
@@ -245,7 +245,7 @@ impl Watches {
     }
 
     /// Sends events to one watcher, in fragments if they are large and the watch allows that.
-    fn send(&mut self, id: WatcherId, events: Vec<Arc<Event>>) {
+    fn send(&mut self, id: WatcherId, events: Vec<Arc<ChangeEvent>>) {
         let rank = self.credit_mut(id.stream).next_rank();
         let watcher = self.watchers.get_mut(&id).expect("a watcher with events exists");
         (watcher.rank, watcher.is_quiet) = (rank, false);

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::messages::{Event, StreamId, WatchId, WatchResponse};
+use super::messages::{ChangeEvent, StreamId, WatchId, WatchResponse};
 use super::{WatcherId, Watches};
 use crate::revision::Revision;
 
@@ -43,7 +43,7 @@ impl Credit {
 
     /// Whether a watcher may be sent these events now. One of a lower rank than the reservation
     /// goes first: it may have passed that on to wait for a read, which it would have to repeat.
-    pub(super) fn admits(&self, rank: Rank, events: &[Arc<Event>]) -> bool {
+    pub(super) fn admits(&self, rank: Rank, events: &[Arc<ChangeEvent>]) -> bool {
         if self.reserved.is_none_or(|(reserved, _)| rank <= reserved) {
             return self.is_left();
         }

@@ -55,7 +55,7 @@ pub enum EventKind {
 
 /// A change of a key, as it is sent to watchers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Event {
+pub struct ChangeEvent {
     /// The kind of the change.
     pub kind: EventKind,
     /// The key after the change. A delete has only `key` and `mod_revision`.
@@ -85,7 +85,7 @@ pub enum WatchNews {
     /// built once for all watchers.
     Events {
         /// The changes.
-        events: Vec<Arc<Event>>,
+        events: Vec<Arc<ChangeEvent>>,
         /// The rest follows at once, in further responses.
         is_fragment: bool,
     },
@@ -132,7 +132,7 @@ impl fmt::Display for CancelReason {
     }
 }
 
-impl Event {
+impl ChangeEvent {
     /// The approximate size in memory and on the wire, in bytes.
     #[must_use]
     pub fn size(&self) -> usize {

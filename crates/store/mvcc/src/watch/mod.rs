@@ -38,7 +38,7 @@ use self::catching_up::{CohortId, Cohorts};
 use self::flow_control::{Credit, Rank};
 use self::incremental_delete_events::LongWriteEvents;
 pub use self::messages::{
-    CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
+    CancelReason, ChangeEvent, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
 use self::watcher_index::{WatchedKeys, WatcherIndex};
 use crate::revision::Revision;

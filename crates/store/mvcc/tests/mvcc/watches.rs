@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use proptest::prelude::*;
 use quorate_mvcc::{
-    CancelReason, CompactRequest, DeleteRangeRequest, Event, EventKind, PutRequest, RequestOp,
-    Revision, Store, StreamId, TxnRequest, WatchId, WatchNews, WatchOptions, WatchRequest,
-    WatchResponse, Watches,
+    CancelReason, ChangeEvent, CompactRequest, DeleteRangeRequest, EventKind, PutRequest,
+    RequestOp, Revision, Store, StreamId, TxnRequest, WatchId, WatchNews, WatchOptions,
+    WatchRequest, WatchResponse, Watches,
 };
 use quorate_vfs::MemDisk;
 
@@ -94,7 +94,7 @@ impl Watched {
     }
 }
 
-fn show(event: &Arc<Event>) -> String {
+fn show(event: &Arc<ChangeEvent>) -> String {
     let sign = if event.kind == EventKind::Put { '+' } else { '-' };
     let key = String::from_utf8_lossy(&event.kv.key).into_owned();
     let before = event.prev_kv.as_ref().map(|kv| format!("({})", kv.mod_revision));

@@ -172,7 +172,7 @@ struct Naive {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum ProgressInput {
     Send { count: u64, bytes: u64 },
     Accept { percent: u64 },
     Reject { percent: u64, agreement: u64, fitting: bool },
@@ -182,17 +182,17 @@ enum Step {
     SnapshotEnded { delivered: bool },
 }
 
-fn any_step() -> impl Strategy<Value = Step> {
+fn any_step() -> impl Strategy<Value = ProgressInput> {
     prop_oneof![
-        8 => (0u64..4, 0u64..40).prop_map(|(count, bytes)| Step::Send { count, bytes }),
-        6 => (0u64..101).prop_map(|percent| Step::Accept { percent }),
+        8 => (0u64..4, 0u64..40).prop_map(|(count, bytes)| ProgressInput::Send { count, bytes }),
+        6 => (0u64..101).prop_map(|percent| ProgressInput::Accept { percent }),
         2 => (0u64..101, 0u64..30, any::<bool>()).prop_map(|(percent, agreement, fitting)| {
-            Step::Reject { percent, agreement, fitting }
+            ProgressInput::Reject { percent, agreement, fitting }
         }),
-        3 => Just(Step::Heard),
-        1 => Just(Step::Unreachable),
-        1 => (0u64..9).prop_map(|ahead| Step::Snapshot { ahead }),
-        2 => any::<bool>().prop_map(|delivered| Step::SnapshotEnded { delivered }),
+        3 => Just(ProgressInput::Heard),
+        1 => Just(ProgressInput::Unreachable),
+        1 => (0u64..9).prop_map(|ahead| ProgressInput::Snapshot { ahead }),
+        2 => any::<bool>().prop_map(|delivered| ProgressInput::SnapshotEnded { delivered }),
     ]
 }
 
@@ -261,7 +261,7 @@ proptest! {
         for step in steps {
             let before = progress.matched;
             match step {
-                Step::Send { count, bytes } => {
+                ProgressInput::Send { count, bytes } => {
                     prop_assert_eq!(progress.may_send(window), naive.may_send(window));
                     if !naive.may_send(window) {
                         continue;
@@ -276,18 +276,18 @@ proptest! {
                         }
                     }
                 }
-                Step::Accept { percent } => {
+                ProgressInput::Accept { percent } => {
                     let matched = naive.next * percent / 100;
                     let news = progress.accepted(LogIndex(matched), LogIndex(base));
                     prop_assert_eq!(news, matched > naive.matched);
                     naive.accept(matched, base);
                 }
-                Step::Reject { percent, agreement, fitting } => {
+                ProgressInput::Reject { percent, agreement, fitting } => {
                     let previous = if fitting { naive.next - 1 } else { naive.next * percent / 100 };
                     progress.rejected(LogIndex(previous), LogIndex(agreement));
                     naive.reject(previous, agreement);
                 }
-                Step::Heard => {
+                ProgressInput::Heard => {
                     progress.heartbeat_answered(window);
                     naive.began_anew = false;
                     let full = !naive.may_send(window);
@@ -302,18 +302,18 @@ proptest! {
                         None => naive.waiting = false,
                     }
                 }
-                Step::Unreachable => {
+                ProgressInput::Unreachable => {
                     progress.unreachable();
                     if naive.sent.is_some() {
                         naive.probe(naive.matched + 1, false);
                     }
                 }
-                Step::Snapshot { ahead } => {
+                ProgressInput::Snapshot { ahead } => {
                     let index = naive.matched + 1 + ahead;
                     progress.sent_snapshot(LogIndex(index));
                     naive = Naive { snapshot: Some(index), sent: None, waiting: false, ..naive };
                 }
-                Step::SnapshotEnded { delivered } => {
+                ProgressInput::SnapshotEnded { delivered } => {
                     progress.snapshot_ended(delivered);
                     if let Some(index) = naive.snapshot {
                         let last = if delivered { index.max(naive.matched) } else { naive.matched };

@@ -3,7 +3,7 @@
 
 use super::group::{Group, N1, N2, N3, N4, append, is_append, to, vote_reply};
 use quorate_raft::{
-    AppendOutcome, Body, Change, Event, IoId, LogIndex, MembershipChange, Options, Role, Term,
+    AppendOutcome, Body, Change, IoId, LogIndex, MembershipChange, Options, RaftEvent, Role, Term,
     Transition,
 };
 
@@ -134,7 +134,7 @@ fn an_older_snapshot_of_the_driver_changes_nothing() {
     let mut group = Group::with_laggard(0, 11, 10);
     let before = group.raft(N1).clone();
     let (snapshot, through) = (LogIndex(8), LogIndex(5));
-    group.event(N1, Event::Compact { snapshot, through });
+    group.event(N1, RaftEvent::Compact { snapshot, through });
     assert_eq!(group.raft(N1), &before);
 }
 
@@ -163,7 +163,7 @@ fn a_member_whose_disk_was_emptied_learns_of_the_loss_from_its_leader() {
 fn a_snapshot_of_entries_that_were_not_applied_panics() {
     let mut group = Group::with_laggard(0, 11, 10);
     let (snapshot, through) = (LogIndex(13), LogIndex(5));
-    group.event(N1, Event::Compact { snapshot, through });
+    group.event(N1, RaftEvent::Compact { snapshot, through });
 }
 
 #[test]
@@ -185,5 +185,5 @@ fn joining_a_group_whose_log_does_not_name_its_founders_panics() {
 fn completing_a_write_that_was_never_issued_panics() {
     let mut group = Group::new(1);
     let unknown = IoId { sequence: 9, term: Term(1), index: LogIndex(3) };
-    group.event(N1, Event::Persisted(unknown));
+    group.event(N1, RaftEvent::Persisted(unknown));
 }

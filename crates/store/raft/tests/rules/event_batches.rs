@@ -2,7 +2,7 @@
 
 use super::group::{Group, N1, N2, N3, append, from, is_append};
 use quorate_raft::{
-    AppendOutcome, Body, Effect, EntryRange, Event, LogIndex, Message, Options, Role, Term,
+    AppendOutcome, Body, Effect, EntryRange, LogIndex, Message, Options, RaftEvent, Role, Term,
 };
 
 fn accepted(message: &Message) -> Option<(Term, u64)> {
@@ -88,11 +88,11 @@ fn a_snapshot_and_the_entries_that_it_replaces_are_one_write() {
 #[test]
 fn a_write_that_waits_is_dropped_when_its_entries_are_replaced() {
     let mut raft = Group::with_leader(3, Options::default()).raft(N2).clone();
-    raft.handle(Event::Message(append(N1, N2, 1, (1, 1), &[1, 1])));
+    raft.handle(RaftEvent::Message(append(N1, N2, 1, (1, 1), &[1, 1])));
     let first = raft.poll();
     assert!(matches!(first, Some(Effect::Persist { .. })), "{first:?}");
-    raft.handle(Event::Message(append(N1, N2, 1, (3, 1), &[1])));
-    raft.handle(Event::Message(append(N3, N2, 2, (1, 1), &[2])));
+    raft.handle(RaftEvent::Message(append(N1, N2, 1, (3, 1), &[1])));
+    raft.handle(RaftEvent::Message(append(N3, N2, 2, (1, 1), &[2])));
     let effects: Vec<_> = std::iter::from_fn(|| raft.poll()).collect();
     let written = effects.iter().filter_map(|effect| match effect {
         Effect::Persist { entries, .. } => *entries,
@@ -115,7 +115,7 @@ fn entries_that_a_snapshot_replaces_are_not_applied() {
     let group = Group::with_laggard(0, 12, 12);
     let snapshot = group.view(N1).snapshot.clone();
     let entries = group.log(N1)[2..5].to_vec();
-    let from_leader = |body| Event::Message(Message { from: N1, to: N3, term: Term(2), body });
+    let from_leader = |body| RaftEvent::Message(Message { from: N1, to: N3, term: Term(2), body });
     let mut raft = group.raft(N3).clone();
     raft.handle(from_leader(Body::Append {
         previous_index: LogIndex(2),
@@ -130,7 +130,7 @@ fn entries_that_a_snapshot_replaces_are_not_applied() {
     };
     let id = std::iter::from_fn(|| raft.poll()).find_map(write).expect("entries are written");
     while raft.poll().is_some() {}
-    raft.handle(Event::Persisted(id));
+    raft.handle(RaftEvent::Persisted(id));
     raft.handle(from_leader(Body::Heartbeat { commit: LogIndex(4), round: 1 }));
     while !matches!(raft.poll(), Some(Effect::Send { .. })) {}
     assert_eq!(raft.view().applying, LogIndex(4), "entries 3 and 4 wait to be applied");
@@ -139,7 +139,7 @@ fn entries_that_a_snapshot_replaces_are_not_applied() {
     let effects: Vec<_> = std::iter::from_fn(|| raft.poll()).collect();
     assert!(!effects.iter().any(|effect| matches!(effect, Effect::Commit(_))), "{effects:?}");
     let id = effects.into_iter().find_map(write).expect("the snapshot is written");
-    raft.handle(Event::Persisted(id));
+    raft.handle(RaftEvent::Persisted(id));
     let restored = std::iter::from_fn(|| raft.poll()).next();
     assert_eq!(restored, Some(Effect::Restore(Box::new(snapshot))));
 }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::script_output::Narration;
 use quorate_drill_kit::Breach;
 use quorate_raft::{
-    Body, Change, Configuration, Effect, EntryMeta, Event, LogIndex, MembershipChange, Message,
-    NodeId, Options, ProtocolView, Raft, ReadId, Role, Round, Snapshot, Term, TimerKind,
+    Body, Change, Configuration, Effect, EntryMeta, LogIndex, MembershipChange, Message, NodeId,
+    Options, ProtocolView, Raft, RaftEvent, ReadId, Role, Round, Snapshot, Term, TimerKind,
     Transition,
 };
 use quorate_raft_drills::harness::{Disk, Node, Safety};
@@ -184,7 +184,7 @@ impl Group {
     // Events.
 
     /// An event for a member; lost if it is down.
-    pub(super) fn event(&mut self, id: NodeId, event: Event) {
+    pub(super) fn event(&mut self, id: NodeId, event: RaftEvent) {
         if self.is_up(id) {
             kept(self.node_mut(id).handle(event));
             match self.gathers.get_mut(&id) {
@@ -228,7 +228,7 @@ impl Group {
     }
 
     pub(super) fn fire(&mut self, id: NodeId, timer: TimerKind) {
-        self.event(id, Event::Timer(timer));
+        self.event(id, RaftEvent::Timer(timer));
     }
 
     /// The election timeout of all members that do not lead is over.
@@ -279,11 +279,11 @@ impl Group {
     }
 
     pub(super) fn propose(&mut self, id: NodeId, sizes: &[u32]) {
-        self.event(id, Event::Propose { sizes: sizes.to_vec().into() });
+        self.event(id, RaftEvent::Propose { sizes: sizes.to_vec().into() });
     }
 
     pub(super) fn change(&mut self, id: NodeId, change: MembershipChange) {
-        self.event(id, Event::ProposeChange { change, size: 1 });
+        self.event(id, RaftEvent::ProposeChange { change, size: 1 });
     }
 
     /// Proposes a change of the membership, which is committed.
@@ -302,7 +302,10 @@ impl Group {
     pub(super) fn compact(&mut self, id: NodeId, index: u64, through: u64) {
         // Effects that wait may need the compacted entries.
         self.drain(id);
-        self.event(id, Event::Compact { snapshot: LogIndex(index), through: LogIndex(through) });
+        self.event(
+            id,
+            RaftEvent::Compact { snapshot: LogIndex(index), through: LogIndex(through) },
+        );
     }
 
     /// The next read, under the lease of this round if there is one.
@@ -312,7 +315,10 @@ impl Group {
         if let Some(safety) = &mut self.safety {
             safety.read_began(id);
         }
-        self.event(member, lease.map_or(Event::Read(id), |round| Event::LeaseRead { id, round }));
+        self.event(
+            member,
+            lease.map_or(RaftEvent::Read(id), |round| RaftEvent::LeaseRead { id, round }),
+        );
         id
     }
 
@@ -351,7 +357,7 @@ impl Group {
         let Some(io) = self.node_mut(id).completions.pop_front() else {
             return false;
         };
-        self.event(id, Event::Persisted(io));
+        self.event(id, RaftEvent::Persisted(io));
         true
     }
 
@@ -406,7 +412,7 @@ impl Group {
         let to = message.to;
         self.delivered.push(message.clone());
         self.narrate_arrival(&message);
-        self.event(to, Event::Message(message));
+        self.event(to, RaftEvent::Message(message));
         self.narrate_handled();
     }
 

@@ -4,8 +4,8 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use super::group::{Group, N1, N2, N3, is_append};
 use quorate_raft::{
-    Change, ChangeError, Configuration, EntryMeta, Event, HardState, InvalidState, Log, LogIndex,
-    MembershipChange, NodeId, Options, Raft, Restored, Role, Snapshot, Term,
+    Change, ChangeError, Configuration, EntryMeta, HardState, InvalidState, Log, LogIndex,
+    MembershipChange, NodeId, Options, Raft, RaftEvent, Restored, Role, Snapshot, Term,
 };
 
 fn restored() -> Restored {
@@ -140,7 +140,7 @@ fn a_clone_is_independent() {
     let mut group = Group::with_leader(3, Options::default());
     let kept = group.raft(N1).clone();
     let mut clone = kept.clone();
-    clone.handle(Event::Propose { sizes: vec![1, 2, 3].into() });
+    clone.handle(RaftEvent::Propose { sizes: vec![1, 2, 3].into() });
     assert_eq!(group.raft(N1), &kept);
     let from_clone: Vec<_> = std::iter::from_fn(|| clone.poll()).collect();
     assert!(!from_clone.is_empty());

@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::catch_unwind;
 
 use quorate_raft::{
-    Event, List, LogIndex, MembershipChange, NodeId, Options, Raft, Restored, TimerKind,
+    List, LogIndex, MembershipChange, NodeId, Options, Raft, RaftEvent, Restored, TimerKind,
 };
 
 #[test]
@@ -30,12 +30,12 @@ fn a_compaction_panics_until_the_last_effect_of_any_kind_is_polled() {
     let mut raft =
         Raft::new(Restored::founder(NodeId(1), founding, 0, Options::default())).unwrap();
     let compacts = |mut raft: Raft| {
-        let event = Event::Compact { snapshot: LogIndex::ZERO, through: LogIndex::ZERO };
+        let event = RaftEvent::Compact { snapshot: LogIndex::ZERO, through: LogIndex::ZERO };
         catch_unwind(move || raft.handle(event)).is_ok()
     };
-    let refused = Event::Propose { sizes: 1.into() };
+    let refused = RaftEvent::Propose { sizes: 1.into() };
     // The last effects are entries to apply, a notice, a timer and a message.
-    let timers = [TimerKind::Election, TimerKind::Jitter].map(Event::Timer);
+    let timers = [TimerKind::Election, TimerKind::Jitter].map(RaftEvent::Timer);
     for event in [refused.clone(), refused.clone()].into_iter().chain(timers) {
         raft.handle(refused.clone());
         raft.handle(event);

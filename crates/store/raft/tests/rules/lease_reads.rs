@@ -2,7 +2,7 @@
 
 use super::group::{ELECTION_MS, Group, N1, N2, N3, from, is_heartbeat, to};
 use quorate_raft::{
-    Body, Change, Event, LogIndex, MembershipChange, Message, Options, Round, Term, TimerKind,
+    Body, Change, LogIndex, MembershipChange, Message, Options, RaftEvent, Round, Term, TimerKind,
     Transition,
 };
 
@@ -151,7 +151,7 @@ fn a_follower_ignores_a_timer_that_a_heartbeat_of_the_same_batch_resets() {
     group.heartbeat(N1);
     group.gather(N2, 2);
     group.deliver_where(to(N2));
-    group.event(N2, Event::Timer(TimerKind::Election));
+    group.event(N2, RaftEvent::Timer(TimerKind::Election));
     assert!(!group.view(N2).leader_silent);
     assert!(group.node(N2).timer(TimerKind::Election).is_some(), "the heartbeat has reset it");
     group.advance(ELECTION_MS);

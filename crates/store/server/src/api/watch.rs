@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 
 use quorate_member::{Error, StreamRequest, StreamResponse};
 use quorate_mvcc::{
-    CancelReason, Event, EventKind, Revision, WatchId, WatchNews, WatchRequest, WatchResponse,
+    CancelReason, ChangeEvent, EventKind, Revision, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
 use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::watch_create_request::FilterType;
@@ -232,7 +232,7 @@ fn cancel_reason_message(reason: CancelReason) -> String {
     format!("rpc error: code = {code:?} desc = {reason}")
 }
 
-fn from_event(event: &Event) -> mvccpb::Event {
+fn from_event(event: &ChangeEvent) -> mvccpb::Event {
     let kind = match event.kind {
         EventKind::Put => EventType::Put,
         EventKind::Delete => EventType::Delete,

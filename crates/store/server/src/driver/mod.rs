@@ -35,7 +35,7 @@ use self::membership::MembershipTracker;
 use self::timers::Timers;
 use crate::fault_injection::Faults;
 use crate::member_channel::{
-    Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender, ScanSender,
+    Delivery, DriverEvent, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender, ScanSender,
     ThreadIndex, WatchSender,
 };
 use crate::member_status::MemberStatus;
@@ -108,8 +108,8 @@ impl Turn {
     fn cause(&self) -> &'static str {
         match self {
             Turn::Timer(_) => "a timer",
-            Turn::InboxMessage(InboxMessage::Event(Event::Input(Input::Peer(_)))) => "a peer",
-            Turn::InboxMessage(InboxMessage::Event(Event::Input(
+            Turn::InboxMessage(InboxMessage::Event(DriverEvent::Input(Input::Peer(_)))) => "a peer",
+            Turn::InboxMessage(InboxMessage::Event(DriverEvent::Input(
                 Input::Disk { .. } | Input::Reads(_),
             ))) => "the disk",
             Turn::InboxMessage(_) | Turn::Requests => "a client",
@@ -245,35 +245,35 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
         Ok(())
     }
 
-    fn handle_event(&mut self, event: Event) -> Result<(), HaltReason> {
+    fn handle_event(&mut self, event: DriverEvent) -> Result<(), HaltReason> {
         match event {
-            Event::Input(input) => return self.handle_input(input),
-            Event::Opened(stream, sender, reply_to) => {
+            DriverEvent::Input(input) => return self.handle_input(input),
+            DriverEvent::Opened(stream, sender, reply_to) => {
                 let thread = self.outbox.index_of(&reply_to);
                 self.streams.insert(stream, (sender, thread));
             }
-            Event::RenewalsOpened(stream, sender) => {
+            DriverEvent::RenewalsOpened(stream, sender) => {
                 self.waiting.renewals.insert(stream, sender);
             }
-            Event::Status(answer) => {
+            DriverEvent::Status(answer) => {
                 // The receiver may be gone.
                 let _ = answer.send(MemberStatus::of(&self.member));
             }
-            Event::Authorize(token, needs, answer) => {
+            DriverEvent::Authorize(token, needs, answer) => {
                 let _ = answer.send(self.member.authorize(token.as_deref(), needs));
             }
-            Event::CleanUp(cleanup, client) => {
+            DriverEvent::CleanUp(cleanup, client) => {
                 self.waiting.cleanups.begin(cleanup, client, &mut self.member);
                 return self.perform_outputs();
             }
             // A step that waits for the disk leaves its place in the queue to other lists.
-            Event::ContinueScan(scan, _place, answer) => {
+            DriverEvent::ContinueScan(scan, _place, answer) => {
                 return self.begin_client_step(ClientStep::List(scan, answer));
             }
-            Event::BeginBackup(token, answer) => {
+            DriverEvent::BeginBackup(token, answer) => {
                 let _ = answer.send(self.member.begin_backup(token.as_deref()));
             }
-            Event::ReadHistory(history, answer) => {
+            DriverEvent::ReadHistory(history, answer) => {
                 return self.begin_client_step(ClientStep::Backup(history, answer));
             }
         }

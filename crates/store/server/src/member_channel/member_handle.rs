@@ -59,7 +59,7 @@ pub(crate) enum Refusal {
 
 /// An event that the member's thread handles before further requests.
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum DriverEvent {
     /// An input for the member.
     Input(Input),
     /// A client opens a stream of watches.
@@ -105,7 +105,7 @@ pub(crate) struct MemberHandle {
     /// The number of this thread's requests whose answers are awaited.
     open: Arc<AtomicUsize>,
     queue: Arc<QueueDepth>,
-    events: mpsc::Sender<Event>,
+    events: mpsc::Sender<DriverEvent>,
     /// The number of streams that were opened so far.
     streams: Arc<AtomicU64>,
     /// How long an answer may take.
@@ -124,7 +124,7 @@ struct QueueDepth {
 pub(crate) struct Inbox {
     batches: mpsc::UnboundedReceiver<RequestBatch>,
     queue: Arc<QueueDepth>,
-    events: mpsc::Receiver<Event>,
+    events: mpsc::Receiver<DriverEvent>,
     /// The number of events since requests were last handled.
     consecutive_events: u32,
 }
@@ -132,7 +132,7 @@ pub(crate) struct Inbox {
 /// A message that arrives at the member.
 #[derive(Debug)]
 pub(crate) enum InboxMessage {
-    Event(Event),
+    Event(DriverEvent),
     Requests(RequestBatch),
 }
 
@@ -204,7 +204,7 @@ impl Inbox {
         None
     }
 
-    fn take_event(&mut self, event: Event) -> InboxMessage {
+    fn take_event(&mut self, event: DriverEvent) -> InboxMessage {
         self.consecutive_events += 1;
         InboxMessage::Event(event)
     }
@@ -266,10 +266,10 @@ impl MemberHandle {
 
     /// Sends an input to the member. Waits while the queue is full.
     pub(crate) async fn notify(&self, input: Input) -> Result<(), MemberStopped> {
-        self.send_event(Event::Input(input)).await
+        self.send_event(DriverEvent::Input(input)).await
     }
 
-    pub(super) async fn send_event(&self, event: Event) -> Result<(), MemberStopped> {
+    pub(super) async fn send_event(&self, event: DriverEvent) -> Result<(), MemberStopped> {
         self.events.send(event).await.map_err(|_| MemberStopped)
     }
 
@@ -284,7 +284,7 @@ impl MemberHandle {
     /// The member's current state.
     pub(crate) async fn status(&self) -> Result<MemberStatus, MemberStopped> {
         let (answer, answered) = oneshot::channel();
-        self.events.send(Event::Status(answer)).await.map_err(|_| MemberStopped)?;
+        self.events.send(DriverEvent::Status(answer)).await.map_err(|_| MemberStopped)?;
         answered.await.map_err(|_| MemberStopped)
     }
 
@@ -296,7 +296,7 @@ impl MemberHandle {
     ) -> Result<Option<Result<(), Error>>, MemberStopped> {
         let (answer, answered) = oneshot::channel();
         self.events
-            .send(Event::Authorize(token, needs, answer))
+            .send(DriverEvent::Authorize(token, needs, answer))
             .await
             .map_err(|_| MemberStopped)?;
         answered.await.map_err(|_| MemberStopped)
@@ -305,7 +305,10 @@ impl MemberHandle {
     /// Frees space of the store at the disk's speed, and waits until that is done.
     pub(crate) async fn clean_up(&self, cleanup: Cleanup) -> Result<(), Refusal> {
         let (answer, answered) = oneshot::channel();
-        self.events.send(Event::CleanUp(cleanup, answer)).await.map_err(|_| Refusal::Stopped)?;
+        self.events
+            .send(DriverEvent::CleanUp(cleanup, answer))
+            .await
+            .map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)
     }
 
@@ -316,7 +319,7 @@ impl MemberHandle {
         place: OwnedSemaphorePermit,
     ) -> Result<ScanProgress, Refusal> {
         let (answer, answered) = oneshot::channel();
-        let event = Event::ContinueScan(scan, place, answer);
+        let event = DriverEvent::ContinueScan(scan, place, answer);
         self.events.send(event).await.map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
     }
@@ -324,7 +327,7 @@ impl MemberHandle {
     /// Begins a backup for a caller with this token.
     pub(crate) async fn begin_backup(&self, token: Option<String>) -> Result<BackupStart, Refusal> {
         let (answer, answered) = oneshot::channel();
-        let event = Event::BeginBackup(token, answer);
+        let event = DriverEvent::BeginBackup(token, answer);
         self.events.send(event).await.map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
     }
@@ -335,7 +338,7 @@ impl MemberHandle {
         history: HistoryReader,
     ) -> Result<(HistoryReader, Option<HistoryPart>), Refusal> {
         let (answer, answered) = oneshot::channel();
-        let event = Event::ReadHistory(history, answer);
+        let event = DriverEvent::ReadHistory(history, answer);
         self.events.send(event).await.map_err(|_| Refusal::Stopped)?;
         let (history, part) = answered.await.map_err(|_| Refusal::Stopped)?;
         Ok((history, part.map_err(Refusal::Member)?))
@@ -348,7 +351,8 @@ impl MemberHandle {
     ) -> Result<WatchStream, MemberStopped> {
         let id = self.next_stream();
         let (queue, responses) = watch_queue::open();
-        let opened = Event::Opened(id, WatchSender { queue, connection }, self.reply_to.clone());
+        let opened =
+            DriverEvent::Opened(id, WatchSender { queue, connection }, self.reply_to.clone());
         self.events.send(opened).await.map_err(|_| MemberStopped)?;
         Ok(WatchStream { id, responses, member: self.clone() })
     }

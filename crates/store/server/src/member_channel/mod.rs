@@ -13,8 +13,8 @@ mod watch_queue;
 
 pub(crate) use batcher::{Delivery, Outbox, QueuedRequest, ScanSender, ThreadIndex};
 pub(crate) use member_handle::{
-    Cleanup, Event, Inbox, InboxMessage, MemberHandle, MemberStopped, PendingResponse, Refusal,
-    RenewalSender, ScanProgress, WatchSender, WatchStream, open,
+    Cleanup, DriverEvent, Inbox, InboxMessage, MemberHandle, MemberStopped, PendingResponse,
+    Refusal, RenewalSender, ScanProgress, WatchSender, WatchStream, open,
 };
 pub(crate) use renewal_stream::RenewalStream;
 pub(crate) use watch_pacer::ConnectionId;

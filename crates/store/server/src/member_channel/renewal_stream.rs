@@ -7,7 +7,7 @@ use quorate_mvcc::{LeaseId, StreamId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use super::member_handle::{Event, MemberHandle, MemberStopped, Refusal};
+use super::member_handle::{DriverEvent, MemberHandle, MemberStopped, Refusal};
 
 /// Dropping it closes the stream at the member.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl RenewalStream {
     pub(crate) async fn open(member: &MemberHandle) -> Result<RenewalStream, Refusal> {
         let id = member.next_stream();
         let (sender, answers) = mpsc::unbounded_channel();
-        let opened = member.send_event(Event::RenewalsOpened(id, sender)).await;
+        let opened = member.send_event(DriverEvent::RenewalsOpened(id, sender)).await;
         opened.map_err(|MemberStopped| Refusal::Stopped)?;
         Ok(RenewalStream {
             id,
@@ -80,8 +80,8 @@ impl RenewalStream {
         answer.map_err(Refusal::Member)
     }
 
-    fn event(&self, request: RenewalRequest) -> Event {
-        Event::Input(Input::Renewals { stream: self.id, request })
+    fn event(&self, request: RenewalRequest) -> DriverEvent {
+        DriverEvent::Input(Input::Renewals { stream: self.id, request })
     }
 }
 

@@ -110,7 +110,7 @@ impl QueuedResponse {
 
 #[cfg(test)]
 mod tests {
-    use quorate_mvcc::{Event, EventKind, KeyValue, Revision, WatchId, WatchResponse};
+    use quorate_mvcc::{ChangeEvent, EventKind, KeyValue, Revision, WatchId, WatchResponse};
     use quorate_raft::{NodeId, Term};
 
     use super::*;
@@ -123,7 +123,7 @@ mod tests {
     fn change(watch: i64, revision: i64, bytes: usize, is_fragment: bool) -> StreamResponse {
         let value = vec![0; bytes].into();
         let kv = KeyValue { mod_revision: Revision(revision), value, ..KeyValue::default() };
-        let events = vec![Arc::new(Event { kind: EventKind::Put, kv, prev_kv: None })];
+        let events = vec![Arc::new(ChangeEvent { kind: EventKind::Put, kv, prev_kv: None })];
         response(watch, revision, WatchNews::Events { events, is_fragment })
     }
 

@@ -6,7 +6,7 @@ use nix::libc::{
 };
 
 use super::inode::InodeId;
-use super::inotify::Event;
+use super::inotify::InotifyEvent;
 use super::paths::Entry;
 use super::tree::Tree;
 
@@ -24,20 +24,24 @@ impl Tree {
         let (inode, mask) = (&self[id], mask | self.directory_bit(id));
         let (number, is_removed) = (inode.number, inode.is_removed());
         let name = inode.names.first().map(|(_, name)| name.as_os_str());
-        let event = Event::new(mask, name.or(inode.last_path.file_name()).unwrap_or_default());
+        let event =
+            InotifyEvent::new(mask, name.or(inode.last_path.file_name()).unwrap_or_default());
         let is_excludable = is_removed && mask & IN_ATTRIB == 0;
         if let Some(directory) = self.parent(id) {
             self.inotify.send(self[directory].number, &event, is_excludable);
         }
-        self.inotify.send(number, &Event::of_self(mask), is_excludable);
+        self.inotify.send(number, &InotifyEvent::of_self(mask), is_excludable);
     }
 
     fn report_to_self(&mut self, id: InodeId, mask: u32) {
-        self.inotify.send(self[id].number, &Event::of_self(mask), false);
+        self.inotify.send(self[id].number, &InotifyEvent::of_self(mask), false);
     }
 
     fn report_to_directory(&mut self, entry: &Entry, inode: InodeId, mask: u32, cookie: u32) {
-        let event = Event { cookie, ..Event::new(mask | self.directory_bit(inode), entry.name()) };
+        let event = InotifyEvent {
+            cookie,
+            ..InotifyEvent::new(mask | self.directory_bit(inode), entry.name())
+        };
         if let Some(directory) = entry.directory {
             self.inotify.send(self[directory].number, &event, false);
         }

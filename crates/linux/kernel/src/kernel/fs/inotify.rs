@@ -31,7 +31,7 @@ struct Instance {
     /// The inode of each watch descriptor.
     inodes: BTreeMap<i32, u64>,
     last_descriptor: i32,
-    queue: VecDeque<(i32, Event)>,
+    queue: VecDeque<(i32, InotifyEvent)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +41,7 @@ struct Watch {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Event {
+pub(super) struct InotifyEvent {
     pub(super) mask: u32,
     /// The two events of a rename have the same one.
     pub(super) cookie: u32,
@@ -49,13 +49,13 @@ pub(super) struct Event {
     pub(super) name: OsString,
 }
 
-impl Event {
-    pub(super) fn new(mask: u32, name: &OsStr) -> Event {
-        Event { mask, cookie: 0, name: name.to_owned() }
+impl InotifyEvent {
+    pub(super) fn new(mask: u32, name: &OsStr) -> InotifyEvent {
+        InotifyEvent { mask, cookie: 0, name: name.to_owned() }
     }
 
-    pub(super) fn of_self(mask: u32) -> Event {
-        Event { mask, ..Event::default() }
+    pub(super) fn of_self(mask: u32) -> InotifyEvent {
+        InotifyEvent { mask, ..InotifyEvent::default() }
     }
 
     fn len(&self) -> usize {
@@ -95,7 +95,7 @@ impl Inotify {
     pub(crate) fn remove_watch(&mut self, file: FileId, descriptor: i32) -> Result<(), Errno> {
         let inode = self.instances.get_mut(&file).and_then(|it| it.inodes.remove(&descriptor));
         self.watches.remove(&(inode.ok_or(Errno::EINVAL)?, file));
-        self.push(file, descriptor, Event::of_self(IN_IGNORED));
+        self.push(file, descriptor, InotifyEvent::of_self(IN_IGNORED));
         Ok(())
     }
 
@@ -140,7 +140,7 @@ impl Inotify {
     }
 
     /// Gives an event to the watches of an inode. A watch may exclude those of removed files.
-    pub(super) fn send(&mut self, inode: u64, event: &Event, is_of_removed_file: bool) {
+    pub(super) fn send(&mut self, inode: u64, event: &InotifyEvent, is_of_removed_file: bool) {
         let watches = self.watches.range((inode, FileId(0))..=(inode, FileId(u32::MAX)));
         for (file, watch) in Vec::from_iter(watches.map(|((_, file), watch)| (*file, *watch))) {
             let is_excluded = is_of_removed_file && watch.mask & IN_EXCL_UNLINK != 0;
@@ -154,12 +154,13 @@ impl Inotify {
         }
     }
 
-    fn push(&mut self, file: FileId, descriptor: i32, event: Event) {
+    fn push(&mut self, file: FileId, descriptor: i32, event: InotifyEvent) {
         let queue = &mut self.instances[file].queue;
         let is_full = queue.len() >= MAX_QUEUED_EVENTS;
-        let new = if is_full { (-1, Event::of_self(IN_Q_OVERFLOW)) } else { (descriptor, event) };
+        let new =
+            if is_full { (-1, InotifyEvent::of_self(IN_Q_OVERFLOW)) } else { (descriptor, event) };
         // Linux merges an event with the last one, and does not compare their cookies.
-        let is_same = |(descriptor, last): &(i32, Event)| {
+        let is_same = |(descriptor, last): &(i32, InotifyEvent)| {
             (*descriptor, last.mask, &last.name) == (new.0, new.1.mask, &new.1.name)
         };
         if !queue.back().is_some_and(is_same) {
@@ -180,9 +181,12 @@ mod tests {
         let (mut inotify, file) = (Inotify::default(), FileId(1));
         inotify.add_watch(file, 7, IN_CREATE).unwrap();
         for name in 0..MAX_QUEUED_EVENTS + 5 {
-            inotify.send(7, &Event::new(IN_CREATE, name.to_string().as_ref()), false);
+            inotify.send(7, &InotifyEvent::new(IN_CREATE, name.to_string().as_ref()), false);
         }
         let bytes = inotify.read(file, usize::MAX).unwrap().unwrap();
-        assert_eq!(bytes[32 * MAX_QUEUED_EVENTS..], Event::of_self(IN_Q_OVERFLOW).encode(-1));
+        assert_eq!(
+            bytes[32 * MAX_QUEUED_EVENTS..],
+            InotifyEvent::of_self(IN_Q_OVERFLOW).encode(-1)
+        );
     }
 }

@@ -17,7 +17,7 @@ use super::queue::{Envelope, Message};
 use super::socket::{Binding, ConnectStage, Payload, Protocol, Segment, Socket, State};
 use crate::capture::Capture;
 use crate::kernel::ids::FileId;
-use crate::kernel::world::{Event, NetworkEvent, World};
+use crate::kernel::world::{KernelEvent, NetworkEvent, World};
 use crate::observations::Observation;
 use crate::sysctls::Sysctl;
 
@@ -140,7 +140,7 @@ impl Network {
     pub(super) fn transmit_at(&mut self, world: &mut World, id: FileId, at: WorldTime) {
         let flow = &mut self[id].flow;
         flow.attempt += 1;
-        world.events.push(at, Event::Network(NetworkEvent::Segment(id, flow.attempt)));
+        world.events.push(at, KernelEvent::Network(NetworkEvent::Segment(id, flow.attempt)));
     }
 
     /// Delivers a connection's segments that are due.
@@ -317,7 +317,7 @@ impl Network {
         if is_connected && is_wanted && !std::mem::replace(&mut socket.flow.keeps_alive, true) {
             // The program may be about to set the interval.
             let at = world.now + Nanos::from_secs(1);
-            world.events.push(at, Event::Network(NetworkEvent::KeepAlive(id)));
+            world.events.push(at, KernelEvent::Network(NetworkEvent::KeepAlive(id)));
         }
     }
 
@@ -334,6 +334,6 @@ impl Network {
             self.send_segment(world, id, Payload::Probe);
         }
         let next = world.now + Nanos::from_secs(idle);
-        world.events.push(next, Event::Network(NetworkEvent::KeepAlive(id)));
+        world.events.push(next, KernelEvent::Network(NetworkEvent::KeepAlive(id)));
     }
 }

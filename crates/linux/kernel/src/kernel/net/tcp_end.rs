@@ -9,7 +9,7 @@ use super::links::gets_through;
 use super::socket::{ALL_EVENTS, ConnectStage, Flow, Payload, Protocol, Segment, Socket, State};
 use super::tcp::FIRST_RETRY;
 use crate::kernel::ids::FileId;
-use crate::kernel::world::{Event, NetworkEvent, World};
+use crate::kernel::world::{KernelEvent, NetworkEvent, World};
 
 const TIME_WAIT: Nanos = Nanos::from_secs(60);
 
@@ -78,7 +78,7 @@ impl Network {
         if !socket.is_open && socket.flow.has_closed_first {
             world
                 .events
-                .push(world.now + TIME_WAIT, Event::Network(NetworkEvent::TimeWaitOver(id)));
+                .push(world.now + TIME_WAIT, KernelEvent::Network(NetworkEvent::TimeWaitOver(id)));
         } else if !socket.is_open {
             self.remove(id);
         }
@@ -94,7 +94,7 @@ impl Network {
         let Some(socket) = self.sockets.get(&to).filter(|_| world.has_power(from)) else { return };
         let delay = self.links.outcome(world, from, socket.node).arrives.unwrap_or(FIRST_RETRY);
         let event = NetworkEvent::Reset { from, to, connection: socket.flow.connection };
-        world.events.push(earliest.max(world.now + delay), Event::Network(event));
+        world.events.push(earliest.max(world.now + delay), KernelEvent::Network(event));
     }
 
     pub(super) fn receive_reset(

@@ -15,7 +15,7 @@ use super::name_server::is_name_server;
 use super::queue::{IpHeader, MESSAGE_OVERHEAD_BYTES, Message};
 use super::socket::{Protocol, State};
 use crate::kernel::ids::FileId;
-use crate::kernel::world::{Event, NetworkEvent, World};
+use crate::kernel::world::{KernelEvent, NetworkEvent, World};
 use crate::request_points::{CallEventKind, Route};
 
 const MAX_IPV4_BYTES: usize = 65_507;
@@ -120,7 +120,7 @@ impl Network {
             self.last_datagram += 1;
             self.datagrams.insert(self.last_datagram, datagram.clone());
             let event = NetworkEvent::Datagram(self.last_datagram);
-            world.events.push(world.now + delay, Event::Network(event));
+            world.events.push(world.now + delay, KernelEvent::Network(event));
         }
         Ok(())
     }

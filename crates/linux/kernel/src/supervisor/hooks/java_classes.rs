@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_frames::java;
 
-use super::Event;
+use super::HookEvent;
 use crate::bytecode::{Class, Site};
 use crate::kernel::features::name_of;
 use crate::places::{CodeFile, Place, SourceLine};
@@ -58,11 +58,11 @@ impl JavaClasses {
         Some(&self.classes[usize::from(*self.numbers_by_name.get(&name_of(name))?)].source)
     }
 
-    pub(super) fn event(&self, class: u64, place: u64) -> Option<Event> {
+    pub(super) fn event(&self, class: u64, place: u64) -> Option<HookEvent> {
         let class = self.classes.get(class as usize)?;
         let site = class.sites.get(place as usize)?;
         let place = Place { file: class.clone(), number: place as u32, call: None };
-        Some(Event { place, access: site.access, target: Some(site.target) })
+        Some(HookEvent { place, access: site.access, target: Some(site.target) })
     }
 
     pub(in crate::supervisor) fn is_empty(&self) -> bool {

@@ -55,7 +55,7 @@ struct Period {
 }
 
 #[derive(Clone, Debug)]
-struct Event {
+struct HookEvent {
     place: Place,
     access: Access,
     /// It is equal for events that may reach the same memory.
@@ -133,7 +133,7 @@ impl Hooks {
         kernel: &mut Kernel,
         breakpoints: &mut Breakpoints,
         thread: ThreadId,
-        Event { place, access, target }: Event,
+        HookEvent { place, access, target }: HookEvent,
     ) -> Option<(Stall, Place)> {
         self.period.reports += 1;
         let line = name_of((place.file.name(), place.source().line));
@@ -142,7 +142,7 @@ impl Hooks {
     }
 }
 
-fn python_event(memory: Memory, [file, function, line, offset, ..]: [u64; 6]) -> Event {
+fn python_event(memory: Memory, [file, function, line, offset, ..]: [u64; 6]) -> HookEvent {
     let text = |address| {
         String::from_utf8_lossy(&memory.read_c_string(address).unwrap_or_default()).into_owned()
     };
@@ -151,5 +151,5 @@ fn python_event(memory: Memory, [file, function, line, offset, ..]: [u64; 6]) ->
         SourceLine { function: Some(text(function)), path: file.clone(), line: Some(line as u32) };
     let number = ((line << PYTHON_OFFSET_BITS) | (offset % (1 << PYTHON_OFFSET_BITS))) as u32;
     let place = Place { file: Arc::new(HookedPlace { file, number, source }), number, call: None };
-    Event { place, access: Access::Call, target: None }
+    HookEvent { place, access: Access::Call, target: None }
 }

@@ -23,11 +23,11 @@ pub(super) struct MessageNetwork {
     /// The clients and services that the trace has named.
     named: BTreeSet<Address>,
     /// By the keys that they have in the run's agenda.
-    scheduled: BTreeMap<u64, Event>,
+    scheduled: BTreeMap<u64, MaelstromEvent>,
 }
 
 #[derive(Clone, Debug)]
-enum Event {
+enum MaelstromEvent {
     /// The message has this number on its link.
     Arrival(Message, u64),
     Timer(Timer),
@@ -66,8 +66,8 @@ impl Clients for MessageNetwork {
     fn handle(&mut self, cx: &mut Context<'_>, event: ClientEvent) -> RunResult<Report> {
         let ClientEvent::Own(key) = event else { unreachable!("it never schedules {event:?}") };
         match self.scheduled.remove(&key).expect("each event comes once") {
-            Event::Arrival(message, number) => self.deliver(cx, &message, number),
-            Event::Timer(timer) => Ok(self.change(cx, |maelstrom| maelstrom.wake(timer))),
+            MaelstromEvent::Arrival(message, number) => self.deliver(cx, &message, number),
+            MaelstromEvent::Timer(timer) => Ok(self.change(cx, |maelstrom| maelstrom.wake(timer))),
         }
     }
 
@@ -120,7 +120,7 @@ impl MessageNetwork {
         self.carry_out_effects(cx)
     }
 
-    fn schedule(&mut self, cx: &mut Context<'_>, delay: Nanos, event: Event) {
+    fn schedule(&mut self, cx: &mut Context<'_>, delay: Nanos, event: MaelstromEvent) {
         let key = self.scheduled.last_key_value().map_or(0, |(last, _)| last + 1);
         self.scheduled.insert(key, event);
         cx.after(delay, ClientEvent::Own(key));
@@ -132,7 +132,7 @@ impl MessageNetwork {
         while let Some(effect) = self.maelstrom.effects.pop_front() {
             match effect {
                 Effect::Send(message) => self.send(cx, message),
-                Effect::Wake(time, timer) => self.schedule(cx, time, Event::Timer(timer)),
+                Effect::Wake(time, timer) => self.schedule(cx, time, MaelstromEvent::Timer(timer)),
                 Effect::Record { client, id, event } => {
                     let node = self.in_trace(cx, Address::Client(client));
                     cx.history.push(cx.kernel.now(), client.into(), id, event);
@@ -177,7 +177,7 @@ impl MessageNetwork {
             self.schedule(
                 cx,
                 latency.saturating_add(delay),
-                Event::Arrival(message.clone(), number),
+                MaelstromEvent::Arrival(message.clone(), number),
             );
         }
     }

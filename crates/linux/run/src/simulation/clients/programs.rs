@@ -28,7 +28,7 @@ const MAX_MISSES: u32 = 12;
 /// Why a run that misses its floor is empty.
 const FEW_ANSWERS: &str = "too few operations were answered while faults struck";
 
-type Event = Map<String, Value>;
+type JsonEvent = Map<String, Value>;
 
 #[derive(Clone, Debug)]
 pub(in crate::simulation) struct Programs {
@@ -50,7 +50,7 @@ struct Client {
     turn: u64,
     /// Its open operations by its own ids, each with the history's client and id, and its
     /// invocation.
-    open: BTreeMap<u64, (u64, u64, Event)>,
+    open: BTreeMap<u64, (u64, u64, JsonEvent)>,
     /// How many operations of its final round were answered, once that has begun.
     final_round: Option<u32>,
     /// The nodes at which it has yet to read in the last reads, the next one last.
@@ -196,7 +196,7 @@ impl Programs {
         index: usize,
         own_client: u64,
         own_id: u64,
-        invocation: Event,
+        invocation: JsonEvent,
     ) {
         let nodes = cx.plan.nodes.len();
         let machines = (cx.plan.world.nodes.len() - nodes) as u64;
@@ -208,7 +208,14 @@ impl Programs {
     }
 
     /// `number` and `id` are those of the client and of the operation in the history.
-    fn record(&mut self, cx: &mut Context<'_>, index: usize, number: u64, id: u64, event: Event) {
+    fn record(
+        &mut self,
+        cx: &mut Context<'_>,
+        index: usize,
+        number: u64,
+        id: u64,
+        event: JsonEvent,
+    ) {
         if event.get("type").is_some_and(|it| it == "ok") {
             self.count_success(cx, index);
         }
@@ -237,7 +244,7 @@ impl Programs {
         &mut self,
         cx: &mut Context<'_>,
         index: usize,
-        mut answer: Event,
+        mut answer: JsonEvent,
     ) -> Result<(), String> {
         let client = &mut self.all[index];
         let (number, id, invocation) =
@@ -273,7 +280,7 @@ impl Programs {
         &mut self,
         cx: &mut Context<'_>,
         index: usize,
-        event: Event,
+        event: JsonEvent,
     ) -> Result<(), String> {
         let number = |name| {
             event.get(name).and_then(Value::as_u64).ok_or(format!("it has no number \"{name}\""))
@@ -402,7 +409,7 @@ impl Clients for Programs {
         self.all[index].has_printed = true;
         let handled = serde_json::from_str(line)
             .map_err(|_| "it is not a JSON object".to_owned())
-            .and_then(|event: Event| match cx.plan.clients.protocol {
+            .and_then(|event: JsonEvent| match cx.plan.clients.protocol {
                 _ if count_fields(line) != count_fields(&json!(event).to_string()) => {
                     Err("it has a field twice".to_owned())
                 }
@@ -473,10 +480,10 @@ impl Clients for Programs {
     }
 }
 
-fn event(value: Value) -> Event {
+fn event(value: Value) -> JsonEvent {
     match value {
         Value::Object(event) => event,
-        _ => Event::new(),
+        _ => JsonEvent::new(),
     }
 }
 

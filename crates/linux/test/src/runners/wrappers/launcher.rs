@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use super::Unwrapped;
-use super::steps::Step;
+use super::steps::StepKind;
 use crate::runners::build::Build;
 use crate::runners::invocation::Invocation;
 use crate::runners::recorder::Recorder;
 
 /// `inner` is where that command begins.
 pub(super) fn unwrap(build: &Build<'_>, inner: usize) -> Unwrapped {
-    if Step::of_words(build.words) != Step::Test {
+    if StepKind::of_words(build.words) != StepKind::Test {
         return Ok(None);
     }
     let recorder = Recorder::new(":")?;

@@ -12,7 +12,7 @@ use super::Unwrapped;
 use super::recipe::{self, Recipe};
 use super::script::is_shell;
 use super::shell_syntax::commands;
-use super::steps::Step;
+use super::steps::StepKind;
 use crate::runners::build::Build;
 use crate::runners::dry_run::DryRun;
 use crate::runners::invocation::Invocation;
@@ -174,7 +174,7 @@ fn only_calls_make(line: &str) -> bool {
         && last.substitutions.is_empty()
         && !last.is_in_background
         && !line.contains("FLAGS=")
-        && before.iter().all(|it| Step::of(it) == Step::Neutral)
+        && before.iter().all(|it| StepKind::of(it) == StepKind::Neutral)
 }
 
 /// Joins each line that ends with a backslash to the next.

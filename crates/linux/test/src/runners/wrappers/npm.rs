@@ -8,7 +8,7 @@ use super::Unwrapped;
 use super::package_scripts::Scripts;
 use super::recipe::{self, Recipe};
 use super::shell_syntax::commands;
-use super::steps::Step;
+use super::steps::StepKind;
 use crate::runners::build::Build;
 use crate::runners::invocation::Invocation;
 use crate::runners::recorder::Recorder;
@@ -41,7 +41,7 @@ pub(super) fn unwrap(build: &Build<'_>, script: &str) -> Unwrapped {
     let program = file_name(&build.words[0]);
     let scripts = Scripts::read(&build.directory, script);
     let is_script_of_npm = program == "npm" && script != NPX_SCRIPT;
-    let names_runner = Step::of_words(&[script.to_owned()]) == Step::Test;
+    let names_runner = StepKind::of_words(&[script.to_owned()]) == StepKind::Test;
     let may_run = match program {
         // That option would take the recorder's place.
         _ if build.words.iter().any(|it| it.contains("script-shell")) => false,
@@ -55,7 +55,7 @@ pub(super) fn unwrap(build: &Build<'_>, script: &str) -> Unwrapped {
         "yarn" => {
             (only_test(&scripts) || scripts.main.is_empty() && names_runner) && is_yarn_1(build)
         }
-        _ => Step::of_words(build.words) == Step::Test,
+        _ => StepKind::of_words(build.words) == StepKind::Test,
     };
     if !may_run {
         return Ok(None);
@@ -135,7 +135,7 @@ fn text_of(script: &Invocation) -> &str {
 fn only_test(scripts: &Scripts) -> bool {
     let mut others = commands(&scripts.before).into_iter().chain(commands(&scripts.after));
     recipe::has_runner(&scripts.main)
-        && others.all(|it| !matches!(Step::of(&it), Step::Test | Step::Unknown))
+        && others.all(|it| !matches!(StepKind::of(&it), StepKind::Test | StepKind::Unknown))
 }
 
 /// Later versions have a shell of their own.

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::shell_syntax::{Command, commands};
-use super::steps::{Step, options_of_installer};
+use super::steps::{StepKind, options_of_installer};
 
 /// A script may call itself.
 const MAX_DEPTH: usize = 8;
@@ -36,20 +36,20 @@ fn packages_around(directory: &Path) -> impl Iterator<Item = Value> {
 }
 
 /// What a command does with the scripts that it starts. `directory` is where it runs, if that is known.
-pub(super) fn step_in(command: &Command, directory: Option<&Path>) -> Step {
+pub(super) fn step_in(command: &Command, directory: Option<&Path>) -> StepKind {
     step_at_depth(command, directory, 0)
 }
 
-fn step_at_depth(command: &Command, directory: Option<&Path>, depth: usize) -> Step {
-    let step = Step::of(command);
+fn step_at_depth(command: &Command, directory: Option<&Path>, depth: usize) -> StepKind {
+    let step = StepKind::of(command);
     let directory = directory.filter(|_| depth < MAX_DEPTH);
     match options_of_installer(&command.words) {
-        Some(options) if step == Step::Build => {
+        Some(options) if step == StepKind::Build => {
             let is_build = options.iter().any(|it| it == "--ignore-scripts")
                 || directory.is_some_and(|it| only_builds_on_install(options, it, depth));
-            if is_build { step } else { Step::Edit }
+            if is_build { step } else { StepKind::Edit }
         }
-        _ if step == Step::Test => step,
+        _ if step == StepKind::Test => step,
         _ => directory.and_then(|it| step_of_script(command, it, depth)).unwrap_or(step),
     }
 }
@@ -61,21 +61,21 @@ fn only_builds_on_install(options: &[String], directory: &Path, depth: usize) ->
         || directory.ancestors().any(|it| it.join("pnpm-workspace.yaml").exists());
     let scripts = SCRIPTS_OF_INSTALLERS.iter().map(|name| Scripts::read(directory, name));
     let mut steps = scripts.flat_map(|it| steps_of(it, directory, depth));
-    !has_others && steps.all(|step| step == Step::Build)
+    !has_others && steps.all(|step| step == StepKind::Build)
 }
 
 /// For a command such as `npm run compile`, if its scripts only build, or only check.
-fn step_of_script(command: &Command, directory: &Path, depth: usize) -> Option<Step> {
+fn step_of_script(command: &Command, directory: &Path, depth: usize) -> Option<StepKind> {
     let is_plain = command.stands_alone() && command.substitutions.is_empty();
     let name = name_of_script(command).filter(|_| is_plain && !command.writes_file)?;
     let scripts = Some(Scripts::read(directory, name)).filter(|it| !it.main.is_empty())?;
     let steps = steps_of(scripts, directory, depth);
-    let first = steps.first().filter(|it| matches!(it, Step::Build | Step::Check))?;
+    let first = steps.first().filter(|it| matches!(it, StepKind::Build | StepKind::Check))?;
     steps.iter().all(|step| step == first).then_some(*first)
 }
 
 /// Those that are not neutral.
-fn steps_of(scripts: Scripts, directory: &Path, depth: usize) -> Vec<Step> {
+fn steps_of(scripts: Scripts, directory: &Path, depth: usize) -> Vec<StepKind> {
     let mut directory = Some(directory);
     let mut steps = Vec::new();
     for command in [scripts.before, scripts.main, scripts.after].iter().flat_map(|it| commands(it))
@@ -85,7 +85,7 @@ fn steps_of(scripts: Scripts, directory: &Path, depth: usize) -> Vec<Step> {
         }
         steps.push(step_at_depth(&command, directory, depth + 1));
     }
-    steps.retain(|step| *step != Step::Neutral);
+    steps.retain(|step| *step != StepKind::Neutral);
     steps
 }
 

@@ -12,14 +12,14 @@ use quorate_run_core::front_ends::caller::{file_name, shell_line};
 
 use super::package_scripts::step_in;
 use super::shell_syntax::{Command, commands};
-use super::steps::{Step, is_compiled_runner};
+use super::steps::{StepKind, is_compiled_runner};
 use crate::runners::build::Build;
 use crate::runners::invocation::Invocation;
 use crate::runners::recorder::Recorder;
 
 pub(super) struct Recipe<'a> {
     text: &'a str,
-    steps: Vec<(Step, Command)>,
+    steps: Vec<(StepKind, Command)>,
 }
 
 impl<'a> Recipe<'a> {
@@ -50,11 +50,11 @@ impl<'a> Recipe<'a> {
         let first = self.first_test();
         let end = self.end_of_tests();
         let found = self.steps.iter().enumerate().find(|&(at, (step, command))| match step {
-            Step::Unknown => true,
-            Step::Neutral | Step::Check | Step::Test => false,
-            Step::Build if at < first => names_hidden_file(command, directory),
+            StepKind::Unknown => true,
+            StepKind::Neutral | StepKind::Check | StepKind::Test => false,
+            StepKind::Build if at < first => names_hidden_file(command, directory),
             // All tests get the files as the last build has left them.
-            Step::Build | Step::Edit => at < end,
+            StepKind::Build | StepKind::Edit => at < end,
         });
         let builds = Vec::from_iter(self.builds());
         found.map(|(_, (_, command))| command).or_else(|| self.undoing_step(&builds))
@@ -63,9 +63,9 @@ impl<'a> Recipe<'a> {
     /// For one that comes before the tests: the first command that is neither harmless nor a build.
     pub(super) fn first_not_native(&self, directory: &Path) -> Option<&Command> {
         let found = self.steps.iter().find(|(step, command)| match step {
-            Step::Neutral | Step::Check => false,
-            Step::Build => names_hidden_file(command, directory),
-            Step::Edit | Step::Test | Step::Unknown => true,
+            StepKind::Neutral | StepKind::Check => false,
+            StepKind::Build => names_hidden_file(command, directory),
+            StepKind::Edit | StepKind::Test | StepKind::Unknown => true,
         });
         found.map(|(_, command)| command)
     }
@@ -73,7 +73,7 @@ impl<'a> Recipe<'a> {
     /// Those before its tests, or all if it has none.
     pub(super) fn builds(&self) -> impl Iterator<Item = &Command> {
         let before = self.steps[..self.first_test()].iter();
-        before.filter(|(step, _)| *step == Step::Build).map(|(_, command)| command)
+        before.filter(|(step, _)| *step == StepKind::Build).map(|(_, command)| command)
     }
 
     /// The first command after its tests, or of all if it has none, that may undo one of these builds.
@@ -81,9 +81,9 @@ impl<'a> Recipe<'a> {
     pub(super) fn undoing_step(&self, builds: &[&Command]) -> Option<&Command> {
         let is_built = |file: &str| builds.iter().flat_map(|it| files_of(it)).any(|it| it == file);
         let found = self.steps[self.end_of_tests()..].iter().find(|(step, command)| match step {
-            Step::Neutral | Step::Check => false,
-            Step::Edit if only_removes(command) => files_of(command).any(is_built),
-            Step::Edit if Step::of_words(&command.words) == Step::Check => false,
+            StepKind::Neutral | StepKind::Check => false,
+            StepKind::Edit if only_removes(command) => files_of(command).any(is_built),
+            StepKind::Edit if StepKind::of_words(&command.words) == StepKind::Check => false,
             _ => !builds.is_empty(),
         });
         found.map(|(_, command)| command)
@@ -95,9 +95,9 @@ impl<'a> Recipe<'a> {
         let mut native = self.text.to_owned();
         for (at, (step, command)) in self.steps.iter().enumerate().rev() {
             match step {
-                Step::Test => native.insert_str(command.span.start, &format!("{recorder} ")),
-                Step::Neutral => {}
-                Step::Build if at < first_test => {}
+                StepKind::Test => native.insert_str(command.span.start, &format!("{recorder} ")),
+                StepKind::Neutral => {}
+                StepKind::Build if at < first_test => {}
                 _ => native.replace_range(command.span.clone(), "true"),
             }
         }
@@ -105,16 +105,16 @@ impl<'a> Recipe<'a> {
     }
 
     fn first_test(&self) -> usize {
-        self.steps.iter().position(|(step, _)| *step == Step::Test).unwrap_or(self.steps.len())
+        self.steps.iter().position(|(step, _)| *step == StepKind::Test).unwrap_or(self.steps.len())
     }
 
     fn end_of_tests(&self) -> usize {
-        self.steps.iter().rposition(|(step, _)| *step == Step::Test).map_or(0, |last| last + 1)
+        self.steps.iter().rposition(|(step, _)| *step == StepKind::Test).map_or(0, |last| last + 1)
     }
 }
 
 pub(super) fn has_runner(text: &str) -> bool {
-    commands(text).iter().any(|it| Step::of_words(&it.words) == Step::Test)
+    commands(text).iter().any(|it| StepKind::of_words(&it.words) == StepKind::Test)
 }
 
 pub(super) fn say_obstacle(obstacle: &Command, build: &Build<'_>) {

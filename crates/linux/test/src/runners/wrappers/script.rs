@@ -4,7 +4,7 @@ use quorate_run_core::front_ends::caller::file_name;
 
 use super::Unwrapped;
 use super::recipe::{self, Recipe};
-use super::steps::Step;
+use super::steps::StepKind;
 use crate::runners::build::Build;
 
 const SHELLS: [&str; 3] = ["sh", "dash", "bash"];
@@ -42,7 +42,7 @@ fn with_text(build: &Build<'_>) -> Option<(Vec<String>, usize)> {
 /// The shell that the first line of a project's script names, with its options.
 fn interpreter(build: &Build<'_>) -> Option<Vec<String>> {
     let path = &build.words[0];
-    if !path.contains('/') || Step::of_words(build.words) == Step::Test {
+    if !path.contains('/') || StepKind::of_words(build.words) == StepKind::Test {
         return None;
     }
     let text = read(build, path)?;

@@ -69,7 +69,7 @@ const VALUED_OPTIONS: &[&str] = &[
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum StepKind {
     Neutral,
     Build,
     Check,
@@ -79,41 +79,43 @@ pub(super) enum Step {
     Unknown,
 }
 
-impl Step {
-    pub(super) fn of(command: &Command) -> Step {
-        match Step::of_words(&command.words) {
+impl StepKind {
+    pub(super) fn of(command: &Command) -> StepKind {
+        match StepKind::of_words(&command.words) {
             _ if !command.stands_alone() || !command.substitutions.iter().all(is_query) => {
-                Step::Unknown
+                StepKind::Unknown
             }
-            Step::Neutral | Step::Build | Step::Check if command.writes_file => Step::Edit,
-            Step::Test if command.writes_file => Step::Unknown,
+            StepKind::Neutral | StepKind::Build | StepKind::Check if command.writes_file => {
+                StepKind::Edit
+            }
+            StepKind::Test if command.writes_file => StepKind::Unknown,
             step => step,
         }
     }
 
-    pub(super) fn of_words(words: &[String]) -> Step {
+    pub(super) fn of_words(words: &[String]) -> StepKind {
         if let Some(inner) = launched_at(words).or_else(|| python_module_at(words)) {
-            return Step::of_words(&words[inner..]);
+            return StepKind::of_words(&words[inner..]);
         }
         if words.is_empty() || is_among(NEUTRALS, words) || activates_virtual_environment(words) {
-            Step::Neutral
+            StepKind::Neutral
         } else if is_among(BUILDS, words) || only_compiles_tests(words) {
-            Step::Build
+            StepKind::Build
         } else if is_among(INSTALLERS, words) {
             let names_package = words[2..].iter().any(|it| !it.starts_with(['-', '>']));
-            if names_package { Step::Edit } else { Step::Build }
+            if names_package { StepKind::Edit } else { StepKind::Build }
         } else if is_among(CHECKS, words) {
-            Step::Check
+            StepKind::Check
         } else if is_among(EDITS, words) {
-            Step::Edit
+            StepKind::Edit
         } else if words.iter().any(|it| it.split('=').next() == Some("-exec")) {
             // The recorder would need that flag of `go test`.
-            Step::Unknown
+            StepKind::Unknown
         } else if is_compiled_runner(words) || is_among(OTHER_RUNNERS, words) || hosts_runner(words)
         {
-            Step::Test
+            StepKind::Test
         } else {
-            Step::Unknown
+            StepKind::Unknown
         }
     }
 }

@@ -10,7 +10,7 @@ use quorate_oracle::damage_counts::check_counts;
 use quorate_oracle::disk_layout::directory;
 
 use crate::invariants::shadow_logs::ShadowMember;
-use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, MemberStep, ensure};
 use crate::schedule::Schedule;
 
 pub(crate) const STATEMENT: &str = "a member reports damage only to files that a fault has \
@@ -30,8 +30,8 @@ impl Invariant for DamageHasCause {
         check_reports(run, &reported_while_running(member.health()))
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
-        let Event::Started(node) = event else { return Ok(()) };
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
+        let ClusterEvent::Started(node) = event else { return Ok(()) };
         let Some(report) = &node.activity.recovery else { return Ok(()) };
         check_reports(run, &reported_at_start(report))
     }

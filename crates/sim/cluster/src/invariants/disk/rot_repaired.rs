@@ -11,7 +11,7 @@ use quorate_vfs::DiskPath;
 use crate::check_exceptions::Exception;
 use crate::invariants::shadow_logs::ShadowCluster;
 use crate::invariants::shadow_logs::update_checks::{ROT_REPAIRED, refuse_rot};
-use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, MemberStep, ensure};
 
 pub(crate) const NAME: &str = ROT_REPAIRED;
 pub(crate) const STATEMENT: &str =
@@ -45,8 +45,8 @@ impl Invariant for RotRepaired {
         self.check(run.member(), member.health().logs_damaged, rotten)
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
-        let Event::End = event else { return Ok(()) };
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
+        let ClusterEvent::End = event else { return Ok(()) };
         run.cluster.members().try_for_each(|(node, member, disk)| {
             check(run.shadow, node.index(), rot_to_repair(member, disk).next())
         })

@@ -13,7 +13,9 @@ use quorate_wal::Wal;
 
 use crate::check_exceptions::Exception;
 use crate::invariants::shadow_logs::ShadowCluster;
-use crate::invariants::{Breach, Checked, Context, Event, Invariant, MemberStep, ensure, files};
+use crate::invariants::{
+    Breach, Checked, ClusterEvent, Context, Invariant, MemberStep, ensure, files,
+};
 
 pub(crate) const NAME: &str = "StartsAgain";
 pub(crate) const STATEMENT: &str = "a member starts from whatever crashes, losses of power and \
@@ -30,14 +32,16 @@ impl Invariant for StartsAgain {
         Ok(())
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         let (shadow, member) = (run.shadow, run.member());
         match event {
-            Event::Started(node) => check_snapshots(shadow, member, &node.activity.unreadable),
-            Event::Refused(reason) => {
+            ClusterEvent::Started(node) => {
+                check_snapshots(shadow, member, &node.activity.unreadable)
+            }
+            ClusterEvent::Refused(reason) => {
                 check(shadow, member, reason, run.cluster.disk(run.step.node))
             }
-            Event::End => (run.cluster.members())
+            ClusterEvent::End => (run.cluster.members())
                 .try_for_each(|(node, _, disk)| check_set_aside(shadow, node.index(), disk)),
             _ => Ok(()),
         }

@@ -4,7 +4,7 @@
 use quorate_oracle::consensus::quorum::{Group, Members, can_be_disjoint};
 
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
-use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
 
 pub(crate) const NAME: &str = "NoDisjointQuorums";
 pub(crate) const STATEMENT: &str =
@@ -18,9 +18,9 @@ impl Invariant for NoDisjointQuorums {
         if change.booted || change.first_changed.is_some() { check(shadow) } else { Ok(()) }
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         match event {
-            Event::Stopped | Event::Replaced => check(run.shadow),
+            ClusterEvent::Stopped | ClusterEvent::Replaced => check(run.shadow),
             _ => Ok(()),
         }
     }

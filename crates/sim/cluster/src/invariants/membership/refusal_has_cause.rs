@@ -10,7 +10,7 @@ use quorate_oracle::consensus::quorum::Members;
 use quorate_oracle::consensus::{GroupId, slot_at};
 use quorate_oracle::follower_contacts::{Contact, Contacts};
 use quorate_raft::{ChangeError, Role};
-use quorate_spec::trace::Event;
+use quorate_spec::trace::ServerEvent;
 
 use crate::check_exceptions::Exception;
 use crate::invariants::shadow_logs::Change;
@@ -42,7 +42,7 @@ impl Invariant for RefusalHasCause {
         let is_elected = change.became(Role::Leader);
         if is_elected {
             *contacts = Contacts::default();
-        } else if let Some(Event::Receive { from, message }) = &activity.received
+        } else if let Some(ServerEvent::Receive { from, message }) = &activity.received
             && message.term == change.after.term.0
         {
             contacts.receive(to_raft_id(NodeId(*from)), &message.body, activity.details.0);

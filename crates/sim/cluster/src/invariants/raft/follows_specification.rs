@@ -7,7 +7,7 @@ use quorate_oracle::consensus::quorum;
 use quorate_raft as raft;
 use quorate_spec::trace::{self, End, Group, Run, ServerId, ServerState};
 
-use crate::invariants::{Breach, Checked, Context, Event, Invariant, MemberStep};
+use crate::invariants::{Breach, Checked, ClusterEvent, Context, Invariant, MemberStep};
 use crate::nodes::to_node;
 
 pub(crate) const NAME: &str = "Specification";
@@ -21,19 +21,19 @@ impl Invariant for Specification {
     #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let (activity, groups) = (&step.node.activity, &run.shadow.groups);
-        let received = activity.received.as_ref().unwrap_or(&trace::Event::Other);
-        let event = if step.change.booted { &trace::Event::Start } else { received };
+        let received = activity.received.as_ref().unwrap_or(&trace::ServerEvent::Other);
+        let event = if step.change.booted { &trace::ServerEvent::Start } else { received };
         let group: &dyn Group = &Quorums(&groups.get(step.change.decided_by(groups)).group);
         let after = (&shown(&step.node.member), group);
         let (id, details) = (run.step.node.0, Some((activity.details.0, &activity.details.1[..])));
         self.0.step_by_rules(id, event, Some(after), &activity.sent, details).map_err(violation)
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         let event = match event {
-            Event::Stopped => trace::Event::Stop,
-            Event::Replaced => trace::Event::Replace,
-            Event::Damaged => trace::Event::Damage,
+            ClusterEvent::Stopped => trace::ServerEvent::Stop,
+            ClusterEvent::Replaced => trace::ServerEvent::Replace,
+            ClusterEvent::Damaged => trace::ServerEvent::Damage,
             _ => return Ok(()),
         };
         self.0.step_by_rules(run.step.node.0, &event, None, &[], None).map_err(violation)

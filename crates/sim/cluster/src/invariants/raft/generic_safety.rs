@@ -6,7 +6,7 @@ use quorate_raft::Term;
 use quorate_spec::trace::Body;
 
 use crate::invariants::shadow_logs::{Change, GroupInForce, ShadowCluster, State, ballot};
-use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
 use crate::nodes::to_node;
 
 impl Invariant for Judge {
@@ -43,13 +43,13 @@ impl Invariant for Judge {
         self.check(&change, &shadow.committed)
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         match event {
-            Event::Replaced => {
+            ClusterEvent::Replaced => {
                 self.forget(run.step.node);
                 check_replacement(run.shadow, run.member())
             }
-            Event::End => {
+            ClusterEvent::End => {
                 let logs =
                     run.shadow.members.iter().map(|replica| (replica.node, &replica.log[..]));
                 log_matching::check_fully(&Vec::from_iter(logs))

@@ -8,7 +8,7 @@ use quorate_spec::trace::{Body, Message};
 
 use crate::check_exceptions::Exception;
 use crate::invariants::shadow_logs::{Change, ShadowCluster, ShadowMember};
-use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
 use crate::nodes::to_node;
 
 pub(crate) const NAME: &str = "MonotonicMatch";
@@ -82,8 +82,8 @@ impl Invariant for MonotonicMatch {
         Ok(())
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
-        if let Event::Replaced = event {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
+        if let ClusterEvent::Replaced = event {
             self.forget(run.member());
         }
         Ok(())

@@ -4,7 +4,7 @@
 use quorate_oracle::consensus::slot_at;
 
 use crate::invariants::shadow_logs::{Change, FOUNDING_INDEX, ShadowCluster};
-use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
 
 pub(crate) const NAME: &str = "QuorumLog";
 pub(crate) const STATEMENT: &str = "if a member knows an entry to be committed, every quorum \
@@ -22,9 +22,9 @@ impl Invariant for QuorumLog {
         if is_due { check(shadow, change.member) } else { Ok(()) }
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         match event {
-            Event::Stopped | Event::Replaced => check_all(run.shadow),
+            ClusterEvent::Stopped | ClusterEvent::Replaced => check_all(run.shadow),
             _ => Ok(()),
         }
     }

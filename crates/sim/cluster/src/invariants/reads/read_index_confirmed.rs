@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use quorate_oracle::consensus::quorum::{Group, Members};
 use quorate_oracle::etcd_model::Route;
 use quorate_raft::Term;
-use quorate_spec::trace::{Body, Detail, Event};
+use quorate_spec::trace::{Body, Detail, ServerEvent};
 
 use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, ensure};
@@ -97,13 +97,13 @@ impl ReadsConfirmed {
         let is_quorum =
             |others: Members| groups.iter().any(|it| it.has_quorum(others.with(leader)));
         match (&activity.received, activity.details.0) {
-            (Some(Event::Receive { message, .. }), _) if message.term != term.0 => {}
-            (Some(Event::Receive { from, .. }), Detail::Confirms(round)) => {
+            (Some(ServerEvent::Receive { message, .. }), _) if message.term != term.0 => {}
+            (Some(ServerEvent::Receive { from, .. }), Detail::Confirms(round)) => {
                 let answered = rounds.answered.entry(*from as usize).or_default();
                 *answered = (round as usize).max(*answered);
             }
             // The network may duplicate a request. Its first arrival counts.
-            (Some(Event::Receive { from, .. }), Detail::Asks(id)) => {
+            (Some(ServerEvent::Receive { from, .. }), Detail::Asks(id)) => {
                 let arrival = Arrival {
                     time: now,
                     next_round: rounds.begun.len(),

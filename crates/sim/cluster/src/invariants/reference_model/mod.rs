@@ -41,7 +41,7 @@ use token_lifetimes::TokenLifetimes;
 use super::fault_model::unnoticed_jumps;
 use super::no_early_expiry::NoEarlyExpiry;
 use super::watch_prefix::WatchPrefix;
-use super::{Breach, Checked, Context, Event, Invariant, MemberStep};
+use super::{Breach, Checked, ClusterEvent, Context, Invariant, MemberStep};
 use crate::nodes::member_settings;
 use crate::schedule::Schedule;
 
@@ -91,8 +91,8 @@ impl Invariant for AsDocumented {
         self.members[run.member()].watch_prefix.check(step, &self.model)
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
-        let Event::End = event else { return Ok(()) };
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
+        let ClusterEvent::End = event else { return Ok(()) };
         run.cluster.members().try_for_each(|(node, member, disk)| {
             let compared = self.compare_keys(member, disk, false);
             compared.map_err(|wrong| violation(node, wrong))

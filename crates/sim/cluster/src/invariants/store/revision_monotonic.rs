@@ -10,7 +10,7 @@ use quorate_oracle::consensus::slot_at;
 use quorate_raft::Term;
 
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
-use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
 
 pub(crate) const NAME: &str = "RevisionMonotonic";
 pub(crate) const STATEMENT: &str =
@@ -91,8 +91,8 @@ impl Invariant for RevisionMonotonic {
         Ok(())
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
-        if let Event::Replaced = event {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
+        if let ClusterEvent::Replaced = event {
             self.highest[run.member()] = INITIAL_MARKS;
         }
         Ok(())

@@ -10,7 +10,7 @@ use quorate_raft::LogIndex;
 
 use crate::invariants::disk::restart_preserves_state;
 use crate::invariants::shadow_logs::{Change, ShadowCluster, StoreState};
-use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
 use crate::nodes::FALSE_ALARM;
 
 pub(crate) const NAME: &str = "StoresAgree";
@@ -66,12 +66,14 @@ impl Invariant for StoresAgree {
         )
     }
 
-    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+    fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         match event {
-            Event::AtRest => restart_preserves_state::check_all(run, &|applied, store, cluster| {
-                self.allows(applied, store, cluster)
-            }),
-            Event::End => compare(run.cluster.stores()),
+            ClusterEvent::AtRest => {
+                restart_preserves_state::check_all(run, &|applied, store, cluster| {
+                    self.allows(applied, store, cluster)
+                })
+            }
+            ClusterEvent::End => compare(run.cluster.stores()),
             _ => Ok(()),
         }
     }

@@ -1,7 +1,7 @@
 //! What a leader may do by the answers that it has heard.
 
 use quorate_oracle::consensus::quorum::{Group, Members};
-use quorate_spec::trace::{Body, Detail, Event, Message};
+use quorate_spec::trace::{Body, Detail, Message, ServerEvent};
 
 use super::{Activity, Change, assert_reports, leading, shadow, voters};
 use crate::invariants::Checked;
@@ -29,7 +29,7 @@ fn give_read_index(term: u64, round: u64, lease: u64, asked_at: u64) -> Checked 
     ];
     steps.into_iter().try_for_each(|(term, from, body, detail)| {
         let made = if body == Body::Other {
-            let received = Some(Event::Receive { from, message: Message { term, body } });
+            let received = Some(ServerEvent::Receive { from, message: Message { term, body } });
             leader().with(Activity {
                 received,
                 now: asked_at,

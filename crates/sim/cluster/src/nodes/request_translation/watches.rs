@@ -62,7 +62,7 @@ pub(crate) fn to_watch_response(
 /// Converts an event for the history.
 pub(crate) fn to_watch_event(
     request: &mvcc::WatchRequest,
-    event: &mvcc::Event,
+    event: &mvcc::ChangeEvent,
 ) -> history::WatchEvent {
     let (kind, kv) = match event.kind {
         mvcc::EventKind::Put => (history::WatchEventKind::Put, key_value(&event.kv)),

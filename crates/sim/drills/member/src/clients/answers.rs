@@ -7,7 +7,7 @@ use quorate_mvcc::{Error as StoreError, KeyValue, ResponseOp};
 use quorate_oracle::etcd_model::{Kind, Outcome, Route};
 use quorate_raft::{LogIndex, Term};
 
-use super::facts::{Logged, Step, is_issued_after};
+use super::facts::{ClientDrillStep, Logged, is_issued_after};
 use crate::harness::{describe, sender};
 
 /// Several times what a key takes in an answer's memory besides its name and value.
@@ -44,7 +44,11 @@ impl fmt::Display for Call {
 }
 
 impl Call {
-    pub(super) fn new(request: &Request, credential: Option<&String>, step: &Step<'_>) -> Call {
+    pub(super) fn new(
+        request: &Request,
+        credential: Option<&String>,
+        step: &ClientDrillStep<'_>,
+    ) -> Call {
         let logs_in = matches!(Kind::of(request), Kind::Password | Kind::Authenticate);
         let credential = credential.filter(|_| !logs_in).cloned();
         let applied = step.before.applied;
@@ -71,7 +75,7 @@ impl Call {
     }
 
     /// Whether the configuration, or the user's rights, forbid the member to begin the call.
-    pub(super) fn exceeds_limit(&self, step: &Step<'_>) -> bool {
+    pub(super) fn exceeds_limit(&self, step: &ClientDrillStep<'_>) -> bool {
         match self.route {
             _ if self.has_too_many_operations(step) => true,
             _ if self.needs_read_index => false,
@@ -85,7 +89,11 @@ impl Call {
     }
 
     /// Whether the step has applied an entry with this request, this user and this answer.
-    pub(super) fn is_answered_by_entry(&self, answer: &Outcome, step: &Step<'_>) -> bool {
+    pub(super) fn is_answered_by_entry(
+        &self,
+        answer: &Outcome,
+        step: &ClientDrillStep<'_>,
+    ) -> bool {
         let has_sender = |entry: &Logged| {
             let identify = |at| step.facts.log.model.identify(at, self.credential.as_deref());
             Kind::of(&self.request) == Kind::Authenticate
@@ -102,7 +110,11 @@ impl Call {
     }
 
     /// Whether an answer is right that comes without an entry.
-    pub(super) fn is_answered_by_state(&self, answer: &Outcome, step: &Step<'_>) -> bool {
+    pub(super) fn is_answered_by_state(
+        &self,
+        answer: &Outcome,
+        step: &ClientDrillStep<'_>,
+    ) -> bool {
         // A follower may refuse a TTL query by its own state, and relays the leader's earlier view.
         let is_failed_query = self.route == Route::Lessor && answer.is_err();
         let first = match self.route {
@@ -131,7 +143,7 @@ impl Call {
     }
 
     /// Whether the member's condition explains a refusal.
-    pub(super) fn has_cause(&self, refusal: Error, step: &Step<'_>) -> bool {
+    pub(super) fn has_cause(&self, refusal: Error, step: &ClientDrillStep<'_>) -> bool {
         let is_relayed =
             matches!(step.received(), Some(PeerMessage::Refuse { error, .. }) if *error == refusal);
         let is_transfer = self.route == Route::Consensus;
@@ -159,7 +171,7 @@ impl Call {
         }
     }
 
-    fn has_too_many_operations(&self, step: &Step<'_>) -> bool {
+    fn has_too_many_operations(&self, step: &ClientDrillStep<'_>) -> bool {
         matches!(&self.request, Request::Txn(it) if it.success.len() > step.config.max_txn_operations)
     }
 
@@ -167,12 +179,12 @@ impl Call {
         if self.needs_read_index { self.committed } else { self.applied }
     }
 
-    fn admit(&self, at: LogIndex, step: &Step<'_>) -> Result<(), Error> {
+    fn admit(&self, at: LogIndex, step: &ClientDrillStep<'_>) -> Result<(), Error> {
         step.facts.log.admit(at, self.credential.as_deref(), &self.request)
     }
 
     /// The size of a delete's answer, which a member can know before it proposes the delete.
-    fn deleted_size(&self, at: LogIndex, step: &Step<'_>) -> Size {
+    fn deleted_size(&self, at: LogIndex, step: &ClientDrillStep<'_>) -> Size {
         match &self.request {
             Request::DeleteRange(delete) if delete.prev_kv => {
                 Size::of(&step.facts.log.model.answer(at, &self.request))
@@ -182,7 +194,12 @@ impl Call {
     }
 }
 
-fn agrees(answer: &Outcome, expected: &Outcome, took_effect: bool, step: &Step<'_>) -> bool {
+fn agrees(
+    answer: &Outcome,
+    expected: &Outcome,
+    took_effect: bool,
+    step: &ClientDrillStep<'_>,
+) -> bool {
     let size = Size::of(expected);
     match answer {
         Err(Error::AnswerTooLarge { took_effect: said }) => {

@@ -12,7 +12,7 @@ use quorate_oracle::etcd_model::{Outcome, Route};
 use quorate_raft::{Body, Message};
 
 use super::answers::{Call, Size};
-use super::facts::Step;
+use super::facts::ClientDrillStep;
 use crate::harness::{SECOND, describe};
 
 /// A call needs at most a read index and a lease query for each attempt. This allows twice as many.
@@ -31,7 +31,7 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    pub(super) fn check(&mut self, step: &Step<'_>) -> Checked {
+    pub(super) fn check(&mut self, step: &ClientDrillStep<'_>) -> Checked {
         if let Some(Input::Request { token, credential, request }) = step.input {
             let call = Call::new(request, credential.as_ref(), step);
             let is_refused = step.replies().any(|(to, result)| to == token && result.is_err());
@@ -66,7 +66,7 @@ impl Calls {
     }
 
     /// What waits may make a new attempt in each interval of retries, and with each new leader.
-    fn check_questions(&mut self, step: &Step<'_>) -> Checked {
+    fn check_questions(&mut self, step: &ClientDrillStep<'_>) -> Checked {
         let has_new_leader = step.changes_leadership();
         if step.now >= self.retries_at || has_new_leader {
             self.retries_at = step.now + step.config.read_retry_ns;
@@ -85,7 +85,7 @@ impl Calls {
         })
     }
 
-    fn check_failed_reads(&self, step: &Step<'_>) -> Checked {
+    fn check_failed_reads(&self, step: &ClientDrillStep<'_>) -> Checked {
         let timeouts = step.replies().filter(|(_, it)| matches!(it, Err(Error::TimedOut)));
         let calls = timeouts.map(|(token, _)| &self.open[token]);
         let min = calls
@@ -100,7 +100,12 @@ impl Calls {
         )
     }
 
-    fn check_answer(&mut self, call: &Call, answer: &Outcome, step: &Step<'_>) -> Checked {
+    fn check_answer(
+        &mut self,
+        call: &Call,
+        answer: &Outcome,
+        step: &ClientDrillStep<'_>,
+    ) -> Checked {
         if call.route == Route::Log && call.is_answered_by_entry(answer, step) {
             return Ok(());
         }
@@ -130,7 +135,7 @@ impl Calls {
     }
 
     /// The queries of peers may take as much room as the calls, and one read is the member's own.
-    fn check_queue(&self, step: &Step<'_>) -> Checked {
+    fn check_queue(&self, step: &ClientDrillStep<'_>) -> Checked {
         let calls = self.open.len();
         let limit = step.config.max_waiting_requests;
         let queued = step.after.waiting;
@@ -143,7 +148,7 @@ impl Calls {
 }
 
 /// A leader takes a peer's write if it has room, and only then.
-fn check_forwarding(step: &Step<'_>) -> Checked {
+fn check_forwarding(step: &ClientDrillStep<'_>) -> Checked {
     let Some(PeerMessage::Propose { payload, .. }) = step.received() else { return Ok(()) };
     let is_overloaded = step.before.unwritten_bytes >= step.config.max_unwritten_bytes;
     for message in step.record.sent() {
@@ -162,7 +167,7 @@ fn check_forwarding(step: &Step<'_>) -> Checked {
 }
 
 /// Judges a call that still waits after a step.
-fn check_wait(call: &Call, step: &Step<'_>) -> Checked {
+fn check_wait(call: &Call, step: &ClientDrillStep<'_>) -> Checked {
     let is_overdue = step.is_well_past(call.arrived_at, step.config.request_timeout_ns);
     step.require(!is_overdue, "late-timeout", || format!("does not time out a request\n{call}"))?;
     let could_answer = match call.request {

@@ -14,7 +14,7 @@ use crate::harness::{SECOND, State};
 /// The interval of the members' periodic tasks.
 pub(super) const TICK: u64 = SECOND / 4;
 
-pub(super) type Step<'a> = crate::harness::Step<'a, Facts<'a>>;
+pub(super) type ClientDrillStep<'a> = crate::harness::DrillStep<'a, Facts<'a>>;
 
 pub(super) struct Facts<'a> {
     /// When the last pause of all members ended.
@@ -25,7 +25,7 @@ pub(super) struct Facts<'a> {
     pub(super) log: &'a CommittedLog,
 }
 
-impl Step<'_> {
+impl ClientDrillStep<'_> {
     /// `text` describes the member's mistake, as a sentence without its subject.
     pub(super) fn require(
         &self,

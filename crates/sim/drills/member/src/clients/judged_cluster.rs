@@ -12,7 +12,7 @@ use quorate_raft::{Body, LogIndex};
 
 use super::answers::Call;
 use super::calls::Calls;
-use super::facts::{CommittedLog, Facts, Step, TICK};
+use super::facts::{ClientDrillStep, CommittedLog, Facts, TICK};
 use super::lease_times::LeaseTimes;
 use super::requests::present;
 use super::streams::Streams;
@@ -221,7 +221,7 @@ impl Judged for JudgedCluster {
             log: &self.log,
         };
         let judges = &mut self.judges[record.node];
-        let step = Step::new(&self.cluster, record, &mut judges.state, facts);
+        let step = ClientDrillStep::new(&self.cluster, record, &mut judges.state, facts);
         if calls_for_retry(&step) {
             self.disturbed_at = step.now;
         }
@@ -316,7 +316,7 @@ impl Judged for JudgedCluster {
     }
 }
 
-fn calls_for_retry(step: &Step<'_>) -> bool {
+fn calls_for_retry(step: &ClientDrillStep<'_>) -> bool {
     let has_alarm = || !present(&step.facts.log.model).alarms.is_empty();
     let is_turned_away = match step.received() {
         // It may wait until the alarm ends, and is repeated all that time.

@@ -12,7 +12,7 @@ use quorate_member::{
 use quorate_mvcc::{Lease, LeaseCheckpoint, LeaseId, Ttl};
 use quorate_raft::{LogIndex, NodeId};
 
-use super::facts::{Step, TICK};
+use super::facts::{ClientDrillStep, TICK};
 use crate::harness::SECOND;
 
 pub(super) const MAX_LEASES: u64 = 5;
@@ -71,7 +71,7 @@ struct Lifetime {
 }
 
 impl LeaseTimes {
-    pub(super) fn check(&mut self, step: &Step<'_>) -> Checked {
+    pub(super) fn check(&mut self, step: &ClientDrillStep<'_>) -> Checked {
         let gap = step.now - std::mem::replace(&mut self.last_input, step.now);
         self.clock += if gap < LONG_PAUSE { gap } else { 0 };
         if (TICK + 1..LONG_PAUSE).contains(&gap) {
@@ -95,7 +95,7 @@ impl LeaseTimes {
             .map(|it| (it.earliest - 1).saturating_add(self.last_input - self.clock))
     }
 
-    fn follow_leases(&mut self, step: &Step<'_>) {
+    fn follow_leases(&mut self, step: &ClientDrillStep<'_>) {
         if !step.after.leads
             || step.member.view().log.term(step.after.applied) != Some(step.after.term)
         {
@@ -128,7 +128,7 @@ impl LeaseTimes {
     }
 
     /// A renewal counts from some moment between its arrival and its answer.
-    fn follow_renewals(&mut self, step: &Step<'_>) {
+    fn follow_renewals(&mut self, step: &ClientDrillStep<'_>) {
         let arrived_at = self.clock;
         match step.input {
             Some(&Input::Request {
@@ -181,7 +181,7 @@ impl LeaseTimes {
     }
 
     /// A renewal saves its lease if the applied state permits it.
-    fn note_arrival(&mut self, id: LeaseId, credential: Option<&str>, step: &Step<'_>) {
+    fn note_arrival(&mut self, id: LeaseId, credential: Option<&str>, step: &ClientDrillStep<'_>) {
         let renewal = Request::Lease(LeaseRequest::KeepAlive(id));
         if step.before.leads
             && step.before.is_caught_up
@@ -193,7 +193,7 @@ impl LeaseTimes {
         }
     }
 
-    fn check_entries(&mut self, step: &Step<'_>) -> Checked {
+    fn check_entries(&mut self, step: &ClientDrillStep<'_>) -> Checked {
         if !step.before.leads || !step.after.leads {
             return Ok(());
         }
@@ -216,7 +216,7 @@ impl LeaseTimes {
     }
 
     /// Renewals wait behind committed entries and long writes, and must not come too late for that.
-    fn check_expiry(&self, id: LeaseId, step: &Step<'_>) -> Checked {
+    fn check_expiry(&self, id: LeaseId, step: &ClientDrillStep<'_>) -> Checked {
         let (time, entry) = self.last_served;
         let is_over = self
             .leases
@@ -232,7 +232,7 @@ impl LeaseTimes {
         })
     }
 
-    fn check_checkpoint(&mut self, noted: &LeaseCheckpoint, step: &Step<'_>) -> Checked {
+    fn check_checkpoint(&mut self, noted: &LeaseCheckpoint, step: &ClientDrillStep<'_>) -> Checked {
         let Some(remaining) = noted.remaining else { return Ok(()) };
         let lease = step.member.store().leases().get(noted.id).expect("a checkpoint is of a lease");
         let lifetime = self.leases.get_mut(&noted.id).expect("only a settled leader checkpoints");
@@ -256,7 +256,7 @@ impl LeaseTimes {
         })
     }
 
-    fn check_answer(&mut self, output: &Output, step: &Step<'_>) -> Checked {
+    fn check_answer(&mut self, output: &Output, step: &ClientDrillStep<'_>) -> Checked {
         let (asker, is_renewed) = match output {
             Output::Reply {
                 result:
@@ -293,7 +293,12 @@ impl LeaseTimes {
     }
 
     /// The time may be rounded either way, and may leave out the margin for the clocks' drift.
-    fn check_time_left(&self, id: LeaseId, said: Option<Ttl>, step: &Step<'_>) -> Checked {
+    fn check_time_left(
+        &self,
+        id: LeaseId,
+        said: Option<Ttl>,
+        step: &ClientDrillStep<'_>,
+    ) -> Checked {
         let Some((lifetime, Ttl(said))) = self.leases.get(&id).zip(said) else { return Ok(()) };
         let is_right = latest_end(self.clock, (said + 1) * SECOND, step) >= lifetime.earliest
             && said <= lifetime.latest.saturating_sub(self.clock) / SECOND + 1;
@@ -304,7 +309,7 @@ impl LeaseTimes {
 
     /// A leader has a chance whenever it has applied what was committed at the last one. So one that
     /// a steady load always keeps behind has to end its leases too.
-    fn check_not_late(&mut self, step: &Step<'_>) -> Checked {
+    fn check_not_late(&mut self, step: &ClientDrillStep<'_>) -> Checked {
         let Some(since) = self.leads_since else { return Ok(()) };
         let (time, entry) = self.next_chance;
         let is_busy = step.after.is_in_long_write
@@ -359,7 +364,7 @@ fn replicated(lease: &Lease) -> u64 {
 }
 
 /// How much a leader's fast clock advances while a duration passes on a holder's slow one.
-fn stretched(duration: u64, step: &Step<'_>) -> u64 {
+fn stretched(duration: u64, step: &ClientDrillStep<'_>) -> u64 {
     let drift = u128::from(step.config.clock_drift_ppm);
     (u128::from(duration) * (1_000_000 + drift) / (1_000_000 - drift))
         .try_into()
@@ -367,6 +372,6 @@ fn stretched(duration: u64, step: &Step<'_>) -> u64 {
 }
 
 /// A leader may take twice the margin that the clocks' drift needs.
-fn latest_end(from: u64, duration: u64, step: &Step<'_>) -> u64 {
+fn latest_end(from: u64, duration: u64, step: &ClientDrillStep<'_>) -> u64 {
     from.saturating_add(stretched(stretched(duration, step), step))
 }

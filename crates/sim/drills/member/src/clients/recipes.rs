@@ -12,7 +12,7 @@ use quorate_auth::Error as AuthError;
 use quorate_drill_kit::verdict::{Breach, require};
 use quorate_drill_kit::{Checked, Drill};
 use quorate_member::recipes::{
-    Acquisition, Departure, LockKey, Observation, RecipeError, Step, proclaim,
+    Acquisition, Departure, LockKey, Observation, RecipeError, RecipeStep, proclaim,
 };
 use quorate_member::{Error, Request, Response};
 use quorate_mvcc::{
@@ -97,21 +97,21 @@ impl Election<'_> {
                 *client = Client::Idle;
             }
             Client::Leaving(departure) if self.drill.one_in(8) => {
-                if let Step::Ask(request) = departure.next() {
+                if let RecipeStep::Ask(request) = departure.next() {
                     self.leftovers.push(Leftover::Request(request));
                 }
                 *client = Client::Idle;
             }
             Client::Acquiring(acquisition, value) => match acquisition.next() {
-                Step::Done(Ok(place)) => *client = Client::Holding(place),
-                Step::Done(Err(_)) => {
+                RecipeStep::Done(Ok(place)) => *client = Client::Holding(place),
+                RecipeStep::Done(Err(_)) => {
                     self.leftovers.extend(acquisition.clean_up().map(Leftover::CleanUp));
                     *client = Client::Idle;
                 }
                 _ => self.acquire(acquisition, value, lease)?,
             },
             Client::Leaving(departure) => match departure.next() {
-                Step::Ask(request) => self.leave(departure, &request, lease)?,
+                RecipeStep::Ask(request) => self.leave(departure, &request, lease)?,
                 _ => *client = Client::Idle,
             },
             Client::Holding(place) if self.drill.one_in(2) => {
@@ -167,7 +167,7 @@ impl Election<'_> {
         let place = match client {
             Client::Holding(place) => place.clone(),
             Client::Acquiring(acquisition, _) => match acquisition.next() {
-                Step::Done(Ok(place)) => place,
+                RecipeStep::Done(Ok(place)) => place,
                 _ => return None,
             },
             Client::Idle | Client::Leaving(_) => return None,
@@ -184,11 +184,11 @@ impl Election<'_> {
             }
             Leftover::Call(mut call) => {
                 match call.next() {
-                    Step::Ask(request) => call.answered(self.apply(&request)),
-                    Step::Wait(_) => call.woken(),
-                    Step::Done(_) => {}
+                    RecipeStep::Ask(request) => call.answered(self.apply(&request)),
+                    RecipeStep::Wait(_) => call.woken(),
+                    RecipeStep::Done(_) => {}
                 }
-                let is_waiting = matches!(call.next(), Step::Wait(_));
+                let is_waiting = matches!(call.next(), RecipeStep::Wait(_));
                 require(!is_waiting || call.clean_up().is_some(), "place-left-behind", || {
                     "a call that waits would leave its key in the queue".to_owned()
                 })?;
@@ -198,7 +198,7 @@ impl Election<'_> {
                 }
             }
             Leftover::CleanUp(mut departure) => {
-                let Step::Ask(request) = departure.next() else { return Ok(None) };
+                let RecipeStep::Ask(request) = departure.next() else { return Ok(None) };
                 departure.answered(self.send(&request));
                 Some(Leftover::CleanUp(departure))
             }
@@ -207,7 +207,7 @@ impl Election<'_> {
 
     /// Whether the key still exists from which a departure leaves.
     fn finds_its_key(&self, departure: &Departure) -> bool {
-        let Step::Ask(Request::Txn(delete)) = departure.next() else { return false };
+        let RecipeStep::Ask(Request::Txn(delete)) = departure.next() else { return false };
         self.queue().iter().any(|kv| {
             let created = CompareTarget::CreateRevision(kv.create_revision.0);
             delete.compare.iter().any(|it| it.key == kv.key && it.target == created)
@@ -216,10 +216,10 @@ impl Election<'_> {
 
     fn acquire(&mut self, acquisition: &mut Acquisition, value: &Bytes, lease: LeaseId) -> Checked {
         let before = acquisition.next();
-        if let Step::Wait(watch) = &before {
+        if let RecipeStep::Wait(watch) = &before {
             self.wait(acquisition, watch, lease)?;
         }
-        let Step::Ask(request) = &before else { return Ok(()) };
+        let RecipeStep::Ask(request) = &before else { return Ok(()) };
         let earlier = self.key_of(lease).cloned();
         let has_waited = acquisition.clean_up().is_some();
         let is_place_kept = acquisition.clean_up().is_some_and(|it| self.finds_its_key(&it));
@@ -228,19 +228,21 @@ impl Election<'_> {
         let queue = self.queue();
         let position = queue.iter().position(|kv| kv.lease == Some(lease));
         let is_right = match (result, acquisition.next()) {
-            (Err(error), next) => next == failure(error).map_or(before, |it| Step::Done(Err(it))),
+            (Err(error), next) => {
+                next == failure(error).map_or(before, |it| RecipeStep::Done(Err(it)))
+            }
             // A call that has waited keeps the value of a later one.
-            (_, Step::Done(Ok(place))) => {
+            (_, RecipeStep::Done(Ok(place))) => {
                 position == Some(0)
                     && place.key == queue[0].key
                     && place.revision == queue[0].create_revision
                     && (queue[0].value == value
                         || has_waited && earlier.is_some_and(|own| own.value == queue[0].value))
             }
-            (_, Step::Done(Err(error))) => {
+            (_, RecipeStep::Done(Err(error))) => {
                 error == RecipeError::SessionExpired && has_waited && !is_place_kept
             }
-            (_, Step::Wait(watch)) => {
+            (_, RecipeStep::Wait(watch)) => {
                 position.is_some_and(|at| at > 0 && queue[at - 1].key == watch.key)
                     && self.first_event(&watch).is_none()
             }
@@ -269,7 +271,7 @@ impl Election<'_> {
         })?;
         if event.is_some() || self.drill.one_in(8) {
             acquisition.woken();
-            require(matches!(acquisition.next(), Step::Ask(_)), "no-second-look", || {
+            require(matches!(acquisition.next(), RecipeStep::Ask(_)), "no-second-look", || {
                 "a woken waiter does not read the queue".to_owned()
             })?;
         }
@@ -282,8 +284,12 @@ impl Election<'_> {
         let result = self.send(request);
         departure.answered(result.clone());
         let is_right = match (result, departure.next()) {
-            (Err(error), next) => next == failure(error).map_or(before, |it| Step::Done(Err(it))),
-            (_, next) if is_replaced || self.key_of(lease).is_none() => next == Step::Done(Ok(())),
+            (Err(error), next) => {
+                next == failure(error).map_or(before, |it| RecipeStep::Done(Err(it)))
+            }
+            (_, next) if is_replaced || self.key_of(lease).is_none() => {
+                next == RecipeStep::Done(Ok(()))
+            }
             (_, next) => next != before && writes(&next),
         };
         require(is_right, "departure", || {
@@ -296,14 +302,15 @@ impl Election<'_> {
             self.queue().first().copied().filter(|it| Some(*it) != self.observed.as_ref()).cloned();
         let before = self.observation.next();
         match &before {
-            Step::Ask(request) => {
+            RecipeStep::Ask(request) => {
                 let result = self.send(request);
                 let reported = self.observation.answered(result.clone());
                 let is_right = match (result, self.observation.next()) {
                     (Err(error), next) => {
-                        reported.is_none() && next == failure(error).map_or(before, Step::Done)
+                        reported.is_none()
+                            && next == failure(error).map_or(before, RecipeStep::Done)
                     }
-                    (_, Step::Wait(watch)) => {
+                    (_, RecipeStep::Wait(watch)) => {
                         reported == news && self.first_event(&watch).is_none()
                     }
                     _ => false,
@@ -313,16 +320,20 @@ impl Election<'_> {
                     "an observer misses or repeats the leader's value".to_owned()
                 })
             }
-            Step::Wait(watch) if self.first_event(watch).is_some() || self.drill.one_in(4) => {
+            RecipeStep::Wait(watch)
+                if self.first_event(watch).is_some() || self.drill.one_in(4) =>
+            {
                 self.observation.woken();
-                require(matches!(self.observation.next(), Step::Ask(_)), "no-second-look", || {
-                    "a woken observer does not read".to_owned()
-                })
+                require(
+                    matches!(self.observation.next(), RecipeStep::Ask(_)),
+                    "no-second-look",
+                    || "a woken observer does not read".to_owned(),
+                )
             }
-            Step::Wait(_) => require(news.is_none(), "missed-wake", || {
+            RecipeStep::Wait(_) => require(news.is_none(), "missed-wake", || {
                 "an observer is not woken for news".to_owned()
             }),
-            Step::Done(_) => {
+            RecipeStep::Done(_) => {
                 self.observation = Observation::of(LOCK);
                 self.observed = None;
                 Ok(())
@@ -386,6 +397,6 @@ fn failure(error: Error) -> Option<RecipeError> {
     }
 }
 
-fn writes<T>(step: &Step<T>) -> bool {
-    matches!(step, Step::Ask(request) if Route::of(request) == Route::Log)
+fn writes<T>(step: &RecipeStep<T>) -> bool {
+    matches!(step, RecipeStep::Ask(request) if Route::of(request) == Route::Log)
 }

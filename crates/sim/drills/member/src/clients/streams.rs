@@ -17,7 +17,7 @@ use quorate_mvcc::{
 use quorate_oracle::etcd_model::{Kind, Model, contains};
 use quorate_raft::LogIndex;
 
-use super::facts::{Step, TICK, is_issued_after};
+use super::facts::{ClientDrillStep, TICK, is_issued_after};
 use crate::harness::State;
 
 /// A member may limit the waiting requests of one stream, but a client needs room for some watches.
@@ -54,7 +54,7 @@ pub(super) struct Watch {
 }
 
 impl Streams {
-    pub(super) fn check(&mut self, step: &Step<'_>) -> Checked {
+    pub(super) fn check(&mut self, step: &ClientDrillStep<'_>) -> Checked {
         if let Some(Input::Watch { stream, request }) = step.input {
             self.note_request(*stream, request, step);
         }
@@ -92,7 +92,7 @@ impl Streams {
         self.open.values().map(|stream| stream.waiting.len()).sum()
     }
 
-    fn note_request(&mut self, id: StreamId, request: &StreamRequest, step: &Step<'_>) {
+    fn note_request(&mut self, id: StreamId, request: &StreamRequest, step: &ClientDrillStep<'_>) {
         let stream = self.open.entry(id).or_default();
         match request {
             StreamRequest::Close => drop(self.open.remove(&id)),
@@ -118,7 +118,7 @@ impl Watch {
 }
 
 impl Stream {
-    fn follow(&mut self, id: StreamId, is_full: bool, step: &Step<'_>) {
+    fn follow(&mut self, id: StreamId, is_full: bool, step: &ClientDrillStep<'_>) {
         let error = step.record.outputs.iter().find_map(|output| match output {
             Output::Watch { stream, result: Err(error) } if *stream == id => Some(*error),
             _ => None,
@@ -146,7 +146,7 @@ impl Stream {
         }
     }
 
-    fn serve(&mut self, member: &State, step: &Step<'_>) {
+    fn serve(&mut self, member: &State, step: &ClientDrillStep<'_>) {
         let at = member.applied;
         while member.is_caught_up
             && !(step.facts.log.has_auth(at) && is_issued_after(self.token.as_deref(), at))
@@ -162,7 +162,7 @@ impl Stream {
         }
     }
 
-    fn create(&mut self, request: WatchRequest, at: LogIndex, step: &Step<'_>) {
+    fn create(&mut self, request: WatchRequest, at: LogIndex, step: &ClientDrillStep<'_>) {
         let model = &step.facts.log.model;
         let id = request.id.expect("the drill names its watches");
         let reason = match self
@@ -219,7 +219,7 @@ impl Stream {
     }
 
     /// Whether the stream expects a response.
-    fn take(&mut self, result: Result<&WatchResponse, &Error>, step: &Step<'_>) -> bool {
+    fn take(&mut self, result: Result<&WatchResponse, &Error>, step: &ClientDrillStep<'_>) -> bool {
         let WatchResponse { watch: id, news, revision } = match result {
             Err(error) => return self.due_error.take() == Some(*error),
             // The end of a stream may overtake the other responses of its step.
@@ -264,7 +264,7 @@ impl Stream {
         }
     }
 
-    fn check_nothing_due(&self, StreamId(id): StreamId, step: &Step<'_>) -> Checked {
+    fn check_nothing_due(&self, StreamId(id): StreamId, step: &ClientDrillStep<'_>) -> Checked {
         step.require(
             self.due.is_empty() && self.due_error.is_none(),
             "missing-watch-response",

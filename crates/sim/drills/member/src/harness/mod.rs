@@ -15,4 +15,4 @@ pub(crate) use judged::Judged;
 pub(crate) use requests::{
     USER, auth_setup, compact, describe, get, grant, put, revoke, sender, txn,
 };
-pub(crate) use step::{State, Step};
+pub(crate) use step::{DrillStep, State};

@@ -7,7 +7,7 @@ use quorate_raft::{Configuration, Log, LogIndex, NodeId, Term};
 
 use super::{Cluster, Record};
 
-pub(crate) struct Step<'a, Facts> {
+pub(crate) struct DrillStep<'a, Facts> {
     pub(crate) record: &'a Record,
     pub(crate) now: u64,
     /// `None` for a start.
@@ -20,7 +20,7 @@ pub(crate) struct Step<'a, Facts> {
     pub(crate) facts: Facts,
 }
 
-impl<'a, Facts> Step<'a, Facts> {
+impl<'a, Facts> DrillStep<'a, Facts> {
     /// The step that the cluster has just taken. It brings the member's `state` up to date.
     pub(crate) fn new(
         cluster: &'a Cluster,
@@ -29,7 +29,7 @@ impl<'a, Facts> Step<'a, Facts> {
         facts: Facts,
     ) -> Self {
         let member = cluster.member(record.node);
-        Step {
+        DrillStep {
             record,
             now: record.at,
             input: record.input.as_ref(),

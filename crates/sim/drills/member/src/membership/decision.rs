@@ -9,18 +9,18 @@ use quorate_member::{Error, MembersRequest, Request};
 use quorate_raft::{Change, ChangeError, MembershipChange, NodeId};
 use quorate_raft_drills::group_rules::{changed, is_majority, members};
 
-use super::facts::Step;
+use super::facts::MembershipDrillStep;
 use super::followers::{Follower, Followers};
 
 pub(super) struct Leader<'a> {
-    pub(super) step: &'a Step<'a>,
+    pub(super) step: &'a MembershipDrillStep<'a>,
     pub(super) followers: &'a Followers,
     pub(super) is_strict: bool,
 }
 
 impl Leader<'_> {
     pub(super) fn check_acceptance(&self, request: &Request) -> Checked {
-        let step @ Step { before, after, .. } = self.step;
+        let step @ MembershipDrillStep { before, after, .. } = self.step;
         let change = change_of(request);
         same("refusal-of-etcd", None, self.refusal_of_etcd(request))?;
         same("group", Ok(&after.group), changed(&before.group, &change).as_ref())?;
@@ -34,7 +34,7 @@ impl Leader<'_> {
     }
 
     pub(super) fn check_refusal(&self, request: &Request, error: Error) -> Checked {
-        let step @ Step { before, after, .. } = self.step;
+        let step @ MembershipDrillStep { before, after, .. } = self.step;
         let change = change_of(request);
         let has_cause = match error {
             Error::Change(ChangeError::Pending(_) | ChangeError::NothingCommittedInTerm(_)) => {
@@ -60,7 +60,7 @@ impl Leader<'_> {
     /// The reference model has etcd's default settings, which a drill varies.
     fn refusal_of_etcd(&self, request: &Request) -> Option<Error> {
         let Request::Members(request) = request else { return None };
-        let Step { before, config, .. } = self.step;
+        let MembershipDrillStep { before, config, .. } = self.step;
         let is_full = matches!(request, MembersRequest::Add { is_learner: true, .. })
             && before.group.learners.len() >= config.max_learners;
         let model = self.step.members_at(before.applied.max(before.group_index));
@@ -79,7 +79,7 @@ impl Leader<'_> {
 
     /// The operator is trusted with changes of several members, which etcd's API lacks.
     fn plainly_risks_quorum(&self, changes: &[Change]) -> bool {
-        let step @ Step { before, config, .. } = self.step;
+        let step @ MembershipDrillStep { before, config, .. } = self.step;
         let may_help = |id| id == config.id || !self.followers.of(id).is_plainly_unhealthy(step);
         let is_up = |id| id == config.id || self.followers.of(id).is_plainly_reachable(step);
         let mut voters = before.group.voters.clone();
@@ -98,7 +98,7 @@ impl Leader<'_> {
 
     /// etcd adds nobody while any voter is in doubt. But a dead member has to be removable.
     fn may_risk_quorum(&self, changes: &[Change]) -> bool {
-        let step @ Step { before, config, .. } = self.step;
+        let step @ MembershipDrillStep { before, config, .. } = self.step;
         let is_healthy =
             |id: NodeId| id == config.id || self.followers.of(id).is_plainly_healthy(step);
         let voters = &before.group.voters;

@@ -9,7 +9,7 @@ use quorate_member::{Input, PeerMessage};
 use quorate_oracle::etcd_model::Members;
 use quorate_raft::{Body, LogIndex, Message};
 
-pub(super) type Step<'a> = crate::harness::Step<'a, Facts<'a>>;
+pub(super) type MembershipDrillStep<'a> = crate::harness::DrillStep<'a, Facts<'a>>;
 
 pub(super) struct Facts<'a> {
     /// The time that has passed, without the steps of the clock backwards.
@@ -18,7 +18,7 @@ pub(super) struct Facts<'a> {
     pub(super) history: &'a BTreeMap<LogIndex, Arc<Members>>,
 }
 
-impl Step<'_> {
+impl MembershipDrillStep<'_> {
     /// `mistake` says what the member does if the condition does not hold, and names the case.
     pub(super) fn require(&self, holds: bool, mistake: &str) -> Checked {
         holds.then_some(()).ok_or_else(|| {

@@ -8,7 +8,7 @@ use quorate_member::{Input, Timer};
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId};
 use quorate_raft_drills::group_rules::members;
 
-use super::facts::Step;
+use super::facts::MembershipDrillStep;
 
 /// When the election timer has fired this often, a fault has lasted for two whole timeouts.
 const PLAIN_TIMEOUTS: u32 = 3;
@@ -38,7 +38,7 @@ impl Followers {
         self.0.get(&id).copied().unwrap_or_default()
     }
 
-    pub(super) fn follow(&mut self, step: &Step<'_>) {
+    pub(super) fn follow(&mut self, step: &MembershipDrillStep<'_>) {
         let message = step.received_by_raft().filter(|it| it.term == step.after.term);
         if let Some(message) = message {
             self.0.entry(message.from).or_default().has_spoken = true;
@@ -63,7 +63,7 @@ impl Followers {
 }
 
 impl Follower {
-    pub(super) fn is_plainly_reachable(&self, step: &Step<'_>) -> bool {
+    pub(super) fn is_plainly_reachable(&self, step: &MembershipDrillStep<'_>) -> bool {
         (self.acknowledged > LogIndex::ZERO || self.round > 0) && !self.is_overdue(step)
     }
 
@@ -72,13 +72,13 @@ impl Follower {
     }
 
     /// A leader may notice the end of a fault only at its next election timeout.
-    pub(super) fn is_plainly_healthy(&self, step: &Step<'_>) -> bool {
+    pub(super) fn is_plainly_healthy(&self, step: &MembershipDrillStep<'_>) -> bool {
         let probation = step.config.health_interval_ns + step.config.election_timeout_ns;
         self.is_plainly_reachable(step)
             && self.doubted_at.is_none_or(|at| step.facts.elapsed - at > probation)
     }
 
-    pub(super) fn is_plainly_unhealthy(&self, step: &Step<'_>) -> bool {
+    pub(super) fn is_plainly_unhealthy(&self, step: &MembershipDrillStep<'_>) -> bool {
         !self.has_spoken
             || self.is_plainly_silent()
             || self.timeouts_behind >= PLAIN_TIMEOUTS
@@ -87,12 +87,12 @@ impl Follower {
                 .is_some_and(|at| step.facts.elapsed - at < step.config.health_interval_ns)
     }
 
-    fn is_overdue(&self, step: &Step<'_>) -> bool {
+    fn is_overdue(&self, step: &MembershipDrillStep<'_>) -> bool {
         self.answered_at
             .is_some_and(|at| step.facts.elapsed - at >= step.config.election_timeout_ns)
     }
 
-    fn follow(&mut self, step: &Step<'_>, message: Option<&Body>) {
+    fn follow(&mut self, step: &MembershipDrillStep<'_>, message: Option<&Body>) {
         let now = Some(step.facts.elapsed);
         self.answered_at = self.answered_at.or(now);
         if let Some(Input::Timer(Timer::Election)) = step.input {

@@ -11,7 +11,7 @@ use quorate_raft::{LogIndex, NodeId};
 use quorate_raft_drills::group_rules::changed;
 
 use super::decision::Leader;
-use super::facts::{Facts, Step};
+use super::facts::{Facts, MembershipDrillStep};
 use super::followers::Followers;
 use super::peers::{Peers, about_members};
 use super::read_lease::ReadLease;
@@ -138,7 +138,7 @@ impl Judged for JudgedCluster<'_> {
             None => lease.forget_rounds(),
         }
         let facts = Facts { elapsed: *elapsed, history: &self.history };
-        let step = &Step::new(&self.cluster, record, state, facts);
+        let step = &MembershipDrillStep::new(&self.cluster, record, state, facts);
         if step.before.term != step.after.term {
             *followers = Followers::default();
             *lease = ReadLease::default();

@@ -12,7 +12,7 @@ use quorate_member::{
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId};
 use quorate_raft_drills::group_rules::members;
 
-use super::facts::Step;
+use super::facts::MembershipDrillStep;
 
 /// A log that ends here holds nothing that a peer has sent.
 const FOUNDING_ENTRY: LogIndex = LogIndex(1);
@@ -35,10 +35,15 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    pub(super) fn check(&mut self, step: &Step<'_>, ids: &[NodeId], drill: &mut Drill) -> Checked {
+    pub(super) fn check(
+        &mut self,
+        step: &MembershipDrillStep<'_>,
+        ids: &[NodeId],
+        drill: &mut Drill,
+    ) -> Checked {
         self.check_first_start(step, drill)?;
         self.check_acknowledgements(step)?;
-        let Step { before, after, .. } = step;
+        let MembershipDrillStep { before, after, .. } = step;
         let [old, new] = [before, *after].map(|it| (it.leader, it.commit, &it.group));
         if old != new || step.input.is_none() {
             self.check_admission(step, ids)?;
@@ -60,8 +65,9 @@ impl Peers {
 
     /// A member with an empty log may have lost its disk. It helps only an election among empty
     /// logs, its winner, and peers that know of no earlier start.
-    fn check_first_start(&mut self, step: &Step<'_>, drill: &mut Drill) -> Checked {
-        let Step { before, after, input: Some(Input::Peer(message)), .. } = step else {
+    fn check_first_start(&mut self, step: &MembershipDrillStep<'_>, drill: &mut Drill) -> Checked {
+        let MembershipDrillStep { before, after, input: Some(Input::Peer(message)), .. } = step
+        else {
             return Ok(());
         };
         let from = message.from();
@@ -102,7 +108,7 @@ impl Peers {
     }
 
     /// An acknowledgement waits for its own write, and for no later one.
-    fn check_acknowledgements(&mut self, step: &Step<'_>) -> Checked {
+    fn check_acknowledgements(&mut self, step: &MembershipDrillStep<'_>) -> Checked {
         if step.after.term != step.before.term {
             self.unacknowledged.clear();
         }
@@ -120,7 +126,7 @@ impl Peers {
         step.require(overdue.next().is_none(), "does not acknowledge entries that are durable")
     }
 
-    fn check_admission(&mut self, step: &Step<'_>, ids: &[NodeId]) -> Checked {
+    fn check_admission(&mut self, step: &MembershipDrillStep<'_>, ids: &[NodeId]) -> Checked {
         let view = step.member.view();
         let first_seen = view.snapshot.index.max(step.before.commit);
         for (_, committed) in step.facts.history.range(first_seen..=view.commit) {
@@ -144,7 +150,7 @@ impl Peers {
     }
 
     /// Announcements must not fill the others' logs: they are few, have news, and can be applied.
-    fn check_announcement(&mut self, step: &Step<'_>) -> Checked {
+    fn check_announcement(&mut self, step: &MembershipDrillStep<'_>) -> Checked {
         let Some(Input::Timer(_)) = step.input else { return Ok(()) };
         let Some(request) = proposed(step) else { return Ok(()) };
         let model = step.members_at(step.before.applied);
@@ -166,7 +172,7 @@ impl Peers {
 }
 
 /// Whether the last thing that the member's log says of a peer is its announcement.
-fn has_announcement(step: &Step<'_>, peer: NodeId) -> bool {
+fn has_announcement(step: &MembershipDrillStep<'_>, peer: NodeId) -> bool {
     for index in (step.before.applied.0 + 1..=step.before.last.0).rev().map(LogIndex) {
         let Some(entry) = step.member.entry(index) else { break };
         if entry.kind == EntryKind::Change {
@@ -183,7 +189,7 @@ fn has_announcement(step: &Step<'_>, peer: NodeId) -> bool {
 }
 
 /// The request about members that the step has appended, or has sent to the leader.
-fn proposed(step: &Step<'_>) -> Option<MembersRequest> {
+fn proposed(step: &MembershipDrillStep<'_>) -> Option<MembersRequest> {
     let forwarded = step.record.sent().find_map(|message| {
         let PeerMessage::Propose { term, payload, .. } = message else { return None };
         about_members(&Entry { term: *term, kind: EntryKind::Request, payload: payload.clone() })

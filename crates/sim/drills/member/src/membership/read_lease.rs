@@ -7,7 +7,7 @@ use quorate_member::{Input, Request, Time};
 use quorate_raft::{Body, Configuration};
 use quorate_raft_drills::group_rules::is_quorum;
 
-use super::facts::Step;
+use super::facts::MembershipDrillStep;
 use super::followers::Followers;
 
 const MILLION: u128 = 1_000_000;
@@ -32,7 +32,7 @@ impl ReadLease {
 
     pub(super) fn check(
         &mut self,
-        step: &Step<'_>,
+        step: &MembershipDrillStep<'_>,
         followers: &Followers,
         drill: &mut Drill,
     ) -> Checked {
@@ -61,8 +61,8 @@ impl ReadLease {
         )
     }
 
-    fn follow(&mut self, step: &Step<'_>, followers: &Followers) {
-        let Step { before, after, config, .. } = step;
+    fn follow(&mut self, step: &MembershipDrillStep<'_>, followers: &Followers) {
+        let MembershipDrillStep { before, after, config, .. } = step;
         for body in step.sent_bodies() {
             self.has_asked_successor |= *body == Body::TimeoutNow;
             if let Body::Heartbeat { round, .. } = *body {

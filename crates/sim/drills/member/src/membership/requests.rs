@@ -12,7 +12,7 @@ use quorate_raft::{LogIndex, NodeId, Term};
 use quorate_raft_drills::group_rules::votes;
 
 use super::decision::Leader;
-use super::facts::Step;
+use super::facts::MembershipDrillStep;
 
 #[derive(Default)]
 pub(super) struct Requests {
@@ -78,7 +78,7 @@ impl Requests {
     }
 
     fn arrive_forwarded(&mut self, term: Term, number: u64, leader: &Leader<'_>) -> Checked {
-        let step @ Step { before, after, .. } = leader.step;
+        let step @ MembershipDrillStep { before, after, .. } = leader.step;
         let (token, request) = self.forwarded.get_mut(&number).expect("a client has asked");
         let token = *token;
         let refusal = step.record.sent().find_map(|message| match *message {
@@ -101,7 +101,7 @@ impl Requests {
         refusal: Option<Error>,
         leader: &Leader<'_>,
     ) -> Checked {
-        let step @ Step { before, after, .. } = leader.step;
+        let step @ MembershipDrillStep { before, after, .. } = leader.step;
         if let Request::TransferLeadership(to) = request {
             let is_fit =
                 votes(&before.group, to) && leader.followers.of(to).is_plainly_healthy(step);
@@ -118,7 +118,7 @@ impl Requests {
 
     fn check_replies(
         &mut self,
-        step: &Step<'_>,
+        step: &MembershipDrillStep<'_>,
         refused: Option<(RequestToken, Error)>,
     ) -> Checked {
         let log = step.member.view().log;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_drill_kit::verdict::{at_most, same};
 use quorate_drill_kit::{Checked, Drill};
 use quorate_mvcc::{
-    Event, RECORD_WORK, Revision, StreamId, WatchNews, WatchOptions, WatchRequest, Watches,
+    ChangeEvent, RECORD_WORK, Revision, StreamId, WatchNews, WatchOptions, WatchRequest, Watches,
 };
 
 use super::checks::put;
@@ -42,7 +42,7 @@ pub(super) fn watch_history(drill: &mut Drill, aged: &AgedStore) -> Checked {
     watches.follow(&harness.store, &harness.disk);
     let events = received(&mut watches);
     let due = harness.model.events.iter().filter(|event| event.kv.mod_revision >= start);
-    let due = Vec::from_iter(due.map(|event| Event { prev_kv: None, ..event.clone() }));
+    let due = Vec::from_iter(due.map(|event| ChangeEvent { prev_kv: None, ..event.clone() }));
     same("watched-events", events, due)
 }
 
@@ -84,11 +84,11 @@ fn watch(harness: &StoreHarness, key: &'static [u8], start: Revision, read_bytes
     watches
 }
 
-fn received(watches: &mut Watches) -> Vec<Event> {
+fn received(watches: &mut Watches) -> Vec<ChangeEvent> {
     let mut all = Vec::new();
     while let Some((_, response)) = watches.poll() {
         if let WatchNews::Events { events, .. } = response.news {
-            all.extend(events.iter().map(|event| Event::clone(event)));
+            all.extend(events.iter().map(|event| ChangeEvent::clone(event)));
         }
     }
     all

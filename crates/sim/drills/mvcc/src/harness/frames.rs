@@ -1,7 +1,7 @@
 //! Finds the records in the bytes of a data file, by the documented format.
 
 use bytes::{Buf, Bytes};
-use quorate_mvcc::{Change, Event, EventKind, KeyValue, LeaseId, Revision};
+use quorate_mvcc::{Change, ChangeEvent, EventKind, KeyValue, LeaseId, Revision};
 
 /// The header ends with the length of the body.
 pub(crate) const FRAME_HEADER_BYTES: usize = 12;
@@ -72,7 +72,7 @@ pub(crate) fn parse_body(mut bytes: Bytes) -> Option<Change> {
 }
 
 /// The size of a change in a data file.
-pub(crate) fn frame_bytes(event: &Event) -> u64 {
+pub(crate) fn frame_bytes(event: &ChangeEvent) -> u64 {
     match event.kind {
         EventKind::Put => put_bytes(&event.kv),
         EventKind::Delete => {

@@ -1,6 +1,8 @@
 //! The reference model as a bare store sees it: without a log, users or alarms.
 
-use quorate_mvcc::{Change, Event, EventKind, KeyValue, Lease, LeaseId, ResponseOp, Revision};
+use quorate_mvcc::{
+    Change, ChangeEvent, EventKind, KeyValue, Lease, LeaseId, ResponseOp, Revision,
+};
 use quorate_mvcc_reference::validation::{validate_part, validate_ttl, validate_txn};
 use quorate_mvcc_reference::{Effect, Execution, History, State};
 
@@ -11,7 +13,7 @@ pub(crate) struct Model {
     pub(crate) history: History,
     pub(crate) state: State,
     /// All changes of keys, in order.
-    pub(crate) events: Vec<Event>,
+    pub(crate) events: Vec<ChangeEvent>,
     /// Their size in data files.
     pub(crate) logged_bytes: u64,
     /// The size of the largest revision, by which a step may exceed its limit.
@@ -79,7 +81,7 @@ impl Model {
     }
 
     /// Whether reads or watches can still see an event after a compaction.
-    pub(crate) fn survives(&self, event: &Event, compacted: Revision) -> bool {
+    pub(crate) fn survives(&self, event: &ChangeEvent, compacted: Revision) -> bool {
         let visible = || self.keys((&event.kv.key, &[]), compacted).next();
         event.kv.mod_revision >= compacted
             || visible().is_some_and(|kv| kv.mod_revision == event.kv.mod_revision)
@@ -109,10 +111,10 @@ fn run(execution: &mut Execution<'_>, request: &Request) -> Outcome {
 }
 
 /// Numbers the events within their revisions, and keeps some of them.
-pub(crate) fn changes(events: &[Event], keep: &dyn Fn(&Event) -> bool) -> Vec<Change> {
+pub(crate) fn changes(events: &[ChangeEvent], keep: &dyn Fn(&ChangeEvent) -> bool) -> Vec<Change> {
     let revisions = events.chunk_by(|one, next| one.kv.mod_revision == next.kv.mod_revision);
     let numbered = revisions.flat_map(|events| events.iter().zip(0..));
-    let change = |(event, sub): (&Event, u32)| Change {
+    let change = |(event, sub): (&ChangeEvent, u32)| Change {
         sub,
         is_deletion: event.kind == EventKind::Delete,
         kv: event.kv.clone(),

@@ -3,8 +3,8 @@
 use quorate_drill_kit::verdict::{at_most, breach, failed, same};
 use quorate_drill_kit::{Breach, Checked, Drill};
 use quorate_mvcc::{
-    CHANGE_WORK, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Deleted, Deletion,
-    Event, EventKind, GrantNumber, KEY_WORK, LeaseRevokeRequest, RangeRequest, RequestOp,
+    CHANGE_WORK, ChangeEvent, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Deleted,
+    Deletion, EventKind, GrantNumber, KEY_WORK, LeaseRevokeRequest, RangeRequest, RequestOp,
     ResponseOp, Store, TxnRequest,
 };
 use quorate_vfs::MemDisk;
@@ -135,7 +135,7 @@ fn as_else_branch(operation: RequestOp) -> RequestOp {
 }
 
 /// The value of a deleted key counts, since a watcher may need it.
-fn deletion_work(events: &[Event]) -> u64 {
+fn deletion_work(events: &[ChangeEvent]) -> u64 {
     let deletes = events.iter().filter(|event| event.kind == EventKind::Delete);
     deletes.flat_map(|event| &event.prev_kv).map(|old| CHANGE_WORK + put_bytes(old)).sum()
 }

@@ -2,7 +2,7 @@
 
 use quorate_drill_kit::verdict::{failed, require, require_of};
 use quorate_drill_kit::{Checked, Drill};
-use quorate_mvcc::{CHANGE_WORK, Damage, Deletion, Event, KeyValue};
+use quorate_mvcc::{CHANGE_WORK, ChangeEvent, Damage, Deletion, KeyValue};
 use quorate_vfs::{Disk, DiskPath, ReadDisk};
 
 use super::WatchDrill;
@@ -104,9 +104,9 @@ impl WatchDrill {
         self.note_damage(drill, &damage)?;
         self.receive(drill)?;
         for (id, watcher) in self.behind().filter(|(id, _)| synced.contains(id)) {
-            let size = |event: &Event| {
+            let size = |event: &ChangeEvent| {
                 let prev_kv = event.prev_kv.clone().filter(|_| watcher.request.prev_kv);
-                (empty_response_bytes() + Event { prev_kv, ..event.clone() }.size()) as i64
+                (empty_response_bytes() + ChangeEvent { prev_kv, ..event.clone() }.size()) as i64
             };
             let lacked = watcher.lacks(&self.harness.model.events, self.head().next());
             let bytes: i64 = lacked.map(size).sum();
@@ -203,7 +203,8 @@ impl WatchDrill {
     pub(super) fn is_blocked(&self, watcher: &Watcher) -> bool {
         let Some(Rot { frame, is_reported: true, .. }) = &self.rot else { return false };
         let mut next = watcher.lacks(&self.harness.model.events, watcher.position.next());
-        let replaces_it = |event: &Event| event.prev_kv.as_ref().is_some_and(|kv| frame.holds(kv));
+        let replaces_it =
+            |event: &ChangeEvent| event.prev_kv.as_ref().is_some_and(|kv| frame.holds(kv));
         self.harness.disk.unreadable.is_some()
             || (watcher.position == frame.revision && watcher.watches(&frame.key))
             || (watcher.request.prev_kv && next.any(replaces_it))

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use quorate_drill_kit::verdict::{at_most, require, require_of, same};
 use quorate_drill_kit::{Breach, Checked, Drill};
 use quorate_mvcc::{
-    CancelReason, Event, EventKind, KeyValue, Revision, StreamId, WatchId, WatchNews, WatchRequest,
-    WatchResponse,
+    CancelReason, ChangeEvent, EventKind, KeyValue, Revision, StreamId, WatchId, WatchNews,
+    WatchRequest, WatchResponse,
 };
 use quorate_mvcc_reference::contains;
 
@@ -47,9 +47,9 @@ impl Watcher {
     /// The events that the client lacks, below a revision.
     pub(super) fn lacks<'a>(
         &self,
-        history: &'a [Event],
+        history: &'a [ChangeEvent],
         end: Revision,
-    ) -> impl Iterator<Item = &'a Event> {
+    ) -> impl Iterator<Item = &'a ChangeEvent> {
         between(history, self.position, end).iter().filter(|event| {
             let is_put = event.kind == EventKind::Put;
             let is_filtered = if is_put { self.request.no_put } else { self.request.no_delete };
@@ -59,14 +59,14 @@ impl Watcher {
 }
 
 /// The events from one revision to just before another.
-pub(super) fn between(history: &[Event], first: Revision, end: Revision) -> &[Event] {
+pub(super) fn between(history: &[ChangeEvent], first: Revision, end: Revision) -> &[ChangeEvent] {
     let rest = &history[history.partition_point(|event| event.kv.mod_revision < first)..];
     &rest[..rest.partition_point(|event| event.kv.mod_revision < end)]
 }
 
 pub(super) fn smallest_event_bytes() -> usize {
     let kv = KeyValue { key: Workload::nth_key(0), ..KeyValue::default() };
-    Event { kind: EventKind::Put, kv, prev_kv: None }.size()
+    ChangeEvent { kind: EventKind::Put, kv, prev_kv: None }.size()
 }
 
 pub(super) fn empty_response_bytes() -> usize {
@@ -99,7 +99,7 @@ impl WatchDrill {
     }
 
     /// Judges all responses, and the state that they leave. Returns the events of all watchers.
-    pub(super) fn receive(&mut self, drill: &mut Drill) -> Result<Vec<Arc<Event>>, Breach> {
+    pub(super) fn receive(&mut self, drill: &mut Drill) -> Result<Vec<Arc<ChangeEvent>>, Breach> {
         let mut delivered = Vec::new();
         let compacted = self.harness.model.state.compacted;
         while let Some((id, news)) = self.poll()? {
@@ -138,9 +138,9 @@ impl WatchDrill {
     fn receive_events(
         &mut self,
         id: WatcherId,
-        first: Vec<Arc<Event>>,
+        first: Vec<Arc<ChangeEvent>>,
         is_fragment: bool,
-    ) -> Result<Vec<Arc<Event>>, Breach> {
+    ) -> Result<Vec<Arc<ChangeEvent>>, Breach> {
         let credit = self.stream(id.0).credit + (empty_response_bytes() + size(&first)) as i64;
         require(credit > 0, "no-credit", || {
             format!("{id:?} gets events for a credit of {credit}")
@@ -171,9 +171,9 @@ impl WatchDrill {
     fn join_fragments(
         &mut self,
         id: WatcherId,
-        mut part: Vec<Arc<Event>>,
+        mut part: Vec<Arc<ChangeEvent>>,
         mut continues: bool,
-    ) -> Result<Vec<Arc<Event>>, Breach> {
+    ) -> Result<Vec<Arc<ChangeEvent>>, Breach> {
         let may_split = self.watchers[&id].request.fragment;
         let limit = if may_split { self.options.response_bytes } else { usize::MAX };
         let mut all = Vec::new();
@@ -241,6 +241,6 @@ impl WatchDrill {
     }
 }
 
-fn size(events: &[Arc<Event>]) -> usize {
+fn size(events: &[Arc<ChangeEvent>]) -> usize {
     events.iter().map(|event| event.size()).sum()
 }

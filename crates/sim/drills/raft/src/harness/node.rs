@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 use quorate_drill_kit::verdict::{failed, same};
 use quorate_drill_kit::{Breach, Checked};
 use quorate_raft::{
-    AppendOutcome, Body, Effect, EntryRange, Event, IoId, LogIndex, Message, NodeId, Options, Raft,
-    Role, Round, Term, TimerKind,
+    AppendOutcome, Body, Effect, EntryRange, IoId, LogIndex, Message, NodeId, Options, Raft,
+    RaftEvent, Role, Round, Term, TimerKind,
 };
 
 use super::{Disk, PlainLog, Write};
@@ -125,13 +125,13 @@ impl Node {
         self.confirmed.filter(|round| self.clock - self.begun[round] < length)
     }
 
-    pub fn handle(&mut self, event: Event) -> Checked {
+    pub fn handle(&mut self, event: RaftEvent) -> Checked {
         let raft = self.raft.as_mut().expect("the member is up");
         self.is_drained = false;
         match event {
-            Event::Timer(kind) => self.timers[kind as usize] = None,
-            Event::Persisted(id) => self.completions.retain(|it| it.sequence > id.sequence),
-            Event::Compact { snapshot, through } => {
+            RaftEvent::Timer(kind) => self.timers[kind as usize] = None,
+            RaftEvent::Persisted(id) => self.completions.retain(|it| it.sequence > id.sequence),
+            RaftEvent::Compact { snapshot, through } => {
                 let is_new = snapshot > raft.view().snapshot.index;
                 raft.handle(event);
                 let base = raft.log().base().0;
@@ -238,11 +238,11 @@ impl Node {
     }
 
     /// Up to so many writes reach the disk. Returns the report that covers all which have.
-    pub fn sync(&mut self, writes: usize) -> Result<Option<Event>, Breach> {
+    pub fn sync(&mut self, writes: usize) -> Result<Option<RaftEvent>, Breach> {
         for _ in 0..writes.min(self.writes.len()) {
             self.write_first()?;
         }
-        Ok(self.completions.back().copied().map(Event::Persisted))
+        Ok(self.completions.back().copied().map(RaftEvent::Persisted))
     }
 
     fn send(&mut self, message: Message, after: Option<IoId>) -> Checked {

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorate_drill_kit::{Checked, Drill};
-use quorate_raft::{Body, Effect, Event, NodeId, Raft, Role, TimerKind};
+use quorate_raft::{Body, Effect, NodeId, Raft, RaftEvent, Role, TimerKind};
 
-use super::Step;
+use super::ObservedStep;
 use super::voter::Voter;
 use crate::group_rules::{is_quorum, votes};
 
@@ -20,8 +20,13 @@ pub(super) struct Campaign {
 }
 
 impl Campaign {
-    pub(super) fn judge(&mut self, drill: &mut Drill, step: &Step<'_>, voter: &Voter) -> Checked {
-        let Step { node, view, before, .. } = step;
+    pub(super) fn judge(
+        &mut self,
+        drill: &mut Drill,
+        step: &ObservedStep<'_>,
+        voter: &Voter,
+    ) -> Checked {
+        let ObservedStep { node, view, before, .. } = step;
         let is_answer = self.note_answer(step);
         let is_asked = matches!(step.heard, Some((_, Body::TimeoutNow)));
         let is_whole = node.trusts(before.end);
@@ -50,8 +55,8 @@ impl Campaign {
         self.judge_count(step, is_answer)
     }
 
-    fn judge_count(&self, step: &Step<'_>, is_answer: bool) -> Checked {
-        let Step { node, view, before, .. } = step;
+    fn judge_count(&self, step: &ObservedStep<'_>, is_answer: bool) -> Checked {
+        let ObservedStep { node, view, before, .. } = step;
         let has_own_vote = view.durable.term == view.term && view.durable.vote == Some(node.id);
         match view.role {
             Role::Leader if before.role != Role::Leader => {
@@ -76,8 +81,8 @@ impl Campaign {
         Ok(())
     }
 
-    fn note_answer(&mut self, step: &Step<'_>) -> bool {
-        let Event::Message(message) = step.event else { return false };
+    fn note_answer(&mut self, step: &ObservedStep<'_>) -> bool {
+        let RaftEvent::Message(message) = step.event else { return false };
         let term = step.before.term;
         let granted = match (step.before.role, &message.body) {
             (Role::PreCandidate, Body::PreVoteReply { campaign, granted })
@@ -95,20 +100,20 @@ impl Campaign {
         true
     }
 
-    fn has_quorum(&self, step: &Step<'_>, has_own_vote: bool) -> bool {
+    fn has_quorum(&self, step: &ObservedStep<'_>, has_own_vote: bool) -> bool {
         let counts = |id| self.granted.contains(&id) || (has_own_vote && id == step.node.id);
         is_quorum(&step.before.group, &counts)
     }
 }
 
 /// Whether the member votes in a group that may be in force once the outcome of its log is known.
-fn is_eligible(step: &Step<'_>) -> bool {
+fn is_eligible(step: &ObservedStep<'_>) -> bool {
     step.node.log.groups_since(step.view.commit.0).any(|group| votes(group, step.node.id))
 }
 
 /// Whether the step shows that perhaps nobody else can win.
-fn is_needed(step: &Step<'_>, voter: &Voter) -> bool {
-    let Step { node, view, before, .. } = step;
+fn is_needed(step: &ObservedStep<'_>, voter: &Voter) -> bool {
+    let ObservedStep { node, view, before, .. } = step;
     match step.heard {
         // This learner has to refuse a candidate that may have all committed entries.
         Some((_, &Body::PreVote { last_index, last_term, .. })) => {
@@ -125,14 +130,14 @@ fn will_stand(raft: &Raft) -> bool {
     let mut raft = raft.clone();
     let timers = [TimerKind::Election, TimerKind::Jitter].repeat(MAX_PASSED_TURNS);
     timers.into_iter().any(|timer| {
-        raft.handle(Event::Timer(timer));
+        raft.handle(RaftEvent::Timer(timer));
         let effects = Vec::from_iter(std::iter::from_fn(|| raft.poll()));
         effects.iter().any(|effect| !matches!(effect, Effect::SetTimer(_)))
     })
 }
 
 /// Every voter is asked, and is told the truth.
-fn judge_questions(step: &Step<'_>, transfer: bool) -> Checked {
+fn judge_questions(step: &ObservedStep<'_>, transfer: bool) -> Checked {
     let (last_term, last_index) = step.node.log.end();
     let question = match step.view.role {
         Role::Candidate => Body::RequestVote { last_index, last_term, transfer },

@@ -7,7 +7,7 @@ use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::{at_most, same};
 use quorate_raft::Body;
 
-use super::Step;
+use super::ObservedStep;
 use super::link::Link;
 use super::traffic::Traffic;
 
@@ -17,7 +17,7 @@ const MAX_TURNS_WITHOUT_NEWS: usize = 4;
 const LONG_LAG: u64 = 64;
 
 impl Link {
-    pub(super) fn judge(&mut self, step: &Step<'_>) -> Checked {
+    pub(super) fn judge(&mut self, step: &ObservedStep<'_>) -> Checked {
         for message in &step.sent {
             if message.to == self.id {
                 self.traffic.has_begun = true;
@@ -55,8 +55,8 @@ impl Link {
         self.judge_shown(step)
     }
 
-    fn judge_message(&mut self, step: &Step<'_>, body: &Body) -> Checked {
-        let Step { node, view, before, .. } = step;
+    fn judge_message(&mut self, step: &ObservedStep<'_>, body: &Body) -> Checked {
+        let ObservedStep { node, view, before, .. } = step;
         let traffic = &mut self.traffic;
         match body {
             Body::Commit { commit } | Body::Heartbeat { commit, .. } => {
@@ -106,7 +106,7 @@ impl Link {
 }
 
 impl Traffic {
-    fn judge_entries(&mut self, step: &Step<'_>, previous: u64, last: u64) -> Checked {
+    fn judge_entries(&mut self, step: &ObservedStep<'_>, previous: u64, last: u64) -> Checked {
         let limits = &step.node.options;
         let bytes = step.node.log.bytes(previous, last);
         at_most("entries-in-message", last - previous, limits.max_entries_per_message as u64)?;

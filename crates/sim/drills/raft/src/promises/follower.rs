@@ -2,9 +2,9 @@
 
 use quorate_drill_kit::verdict::same;
 use quorate_drill_kit::{Checked, Drill};
-use quorate_raft::{AppendOutcome, Body, Effect, Event, LogIndex, Message, NodeId, Role, Term};
+use quorate_raft::{AppendOutcome, Body, Effect, LogIndex, Message, NodeId, RaftEvent, Role, Term};
 
-use super::Step;
+use super::ObservedStep;
 use crate::harness::{Node, PlainLog};
 
 #[derive(Clone)]
@@ -18,8 +18,8 @@ pub(super) struct Follower {
 }
 
 /// The last entry of an append or a snapshot that a log has. None if the two do not join.
-pub(super) fn shared(log: &PlainLog, event: &Event) -> Option<u64> {
-    let Event::Message(Message { body, .. }) = event else { return None };
+pub(super) fn shared(log: &PlainLog, event: &RaftEvent) -> Option<u64> {
+    let RaftEvent::Message(Message { body, .. }) = event else { return None };
     match body {
         Body::Append { previous_index, previous_term, entries, .. } => {
             let named = (previous_index.0 + 1..).zip(entries);
@@ -36,15 +36,15 @@ impl Follower {
         Follower { proven: 0, announced: 0, loss: (node.disk.doubtful, node.disk.doubtful_term()) }
     }
 
-    pub(super) fn judge(&mut self, drill: &mut Drill, step: &Step<'_>) -> Checked {
-        let Step { node, view, before, .. } = step;
+    pub(super) fn judge(&mut self, drill: &mut Drill, step: &ObservedStep<'_>) -> Checked {
+        let ObservedStep { node, view, before, .. } = step;
         if step.has_new_term() {
             self.proven = 0;
         }
         if let Some((from, body)) = step.heard {
             self.judge_request(drill, step, from, body)?;
         }
-        if let Event::Message(Message { from, body: Body::Heartbeat { round, .. }, .. }) =
+        if let RaftEvent::Message(Message { from, body: Body::Heartbeat { round, .. }, .. }) =
             *step.event
         {
             // A leader of an earlier term has to learn the later one, and must not feel confirmed.
@@ -73,11 +73,11 @@ impl Follower {
     fn judge_request(
         &mut self,
         drill: &mut Drill,
-        step: &Step<'_>,
+        step: &ObservedStep<'_>,
         from: NodeId,
         body: &Body,
     ) -> Checked {
-        let Step { node, view, before, .. } = step;
+        let ObservedStep { node, view, before, .. } = step;
         let answers = || step.sends(from, |body| matches!(body, Body::AppendReply(_)));
         // The commit index that is told, and how much of the log the member has to have afterwards.
         let (commit, taken) = match *body {
@@ -131,8 +131,13 @@ impl Follower {
         Ok(())
     }
 
-    fn judge_claim(&self, drill: &mut Drill, step: &Step<'_>, outcome: AppendOutcome) -> Checked {
-        let Step { node, view, .. } = step;
+    fn judge_claim(
+        &self,
+        drill: &mut Drill,
+        step: &ObservedStep<'_>,
+        outcome: AppendOutcome,
+    ) -> Checked {
+        let ObservedStep { node, view, .. } = step;
         let is_true = match outcome {
             AppendOutcome::Accepted { matched } => matched.0 <= self.proven,
             AppendOutcome::Rejected { .. } if step.heard.is_none() => true,
@@ -152,7 +157,7 @@ impl Follower {
 }
 
 /// A message up to `last` is acknowledged up to `taken`, and replaces only entries that differ.
-fn judge_storage(step: &Step<'_>, leader: NodeId, last: u64, taken: u64) -> Checked {
+fn judge_storage(step: &ObservedStep<'_>, leader: NodeId, last: u64, taken: u64) -> Checked {
     let acknowledges = |body: &Body| match body {
         Body::AppendReply(AppendOutcome::Accepted { matched }) => matched.0 >= taken,
         _ => false,

@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 use quorate_drill_kit::{Checked, Drill};
-use quorate_raft::{Body, Event, NodeId, Role, TimerKind};
+use quorate_raft::{Body, NodeId, RaftEvent, Role, TimerKind};
 
-use super::Step;
+use super::ObservedStep;
 use super::link::{Link, MAX_SILENT_TIMEOUTS, has_quorum};
 use super::reads::Reads;
 use crate::group_rules::{members, votes};
@@ -25,7 +25,7 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    pub(super) fn judge(&mut self, drill: &mut Drill, step: &Step<'_>) -> Checked {
+    pub(super) fn judge(&mut self, drill: &mut Drill, step: &ObservedStep<'_>) -> Checked {
         if step.has_new_term() {
             return self.reads.judge(step, &self.links);
         }
@@ -56,8 +56,8 @@ impl Leader {
         self.links.iter().find(|link| link.id == id)
     }
 
-    fn judge_commit(&self, step: &Step<'_>) -> Checked {
-        let Step { node, view, before, .. } = step;
+    fn judge_commit(&self, step: &ObservedStep<'_>) -> Checked {
+        let ObservedStep { node, view, before, .. } = step;
         let commit = view.commit.0;
         let durable = view.durable_index.0;
         if commit > before.commit {
@@ -74,7 +74,8 @@ impl Leader {
                 "{commit} is committed without a quorum in this term"
             );
         }
-        if matches!(step.event, Event::Persisted(_)) || self.links.iter().any(|it| it.has_advanced)
+        if matches!(step.event, RaftEvent::Persisted(_))
+            || self.links.iter().any(|it| it.has_advanced)
         {
             for index in self.links.iter().map(|it| it.acknowledged).chain([durable]) {
                 let is_due = index > commit
@@ -88,8 +89,8 @@ impl Leader {
         Ok(())
     }
 
-    fn judge_tenure(&self, drill: &mut Drill, step: &Step<'_>) -> Checked {
-        let Step { node, view, .. } = step;
+    fn judge_tenure(&self, drill: &mut Drill, step: &ObservedStep<'_>) -> Checked {
+        let ObservedStep { node, view, .. } = step;
         let group = node.log.group();
         let is_settled = step.has_committed_in_term() && !node.log.changes_after(view.commit.0);
         let is_removed = is_settled && !votes(group, node.id);
@@ -111,8 +112,8 @@ impl Leader {
         Ok(())
     }
 
-    fn judge_transfer(&mut self, step: &Step<'_>) -> Checked {
-        let Step { node, view, before, .. } = step;
+    fn judge_transfer(&mut self, step: &ObservedStep<'_>) -> Checked {
+        let ObservedStep { node, view, before, .. } = step;
         let group = node.log.group();
         let is_ready = |it: &Link| it.acknowledged == node.log.last() && votes(group, it.id);
         let asked = step.sent.iter().find(|it| matches!(it.body, Body::TimeoutNow)).map(|it| it.to);
@@ -128,12 +129,12 @@ impl Leader {
         }
         self.transfer_age += u32::from(step.fires(TimerKind::Election));
         match (step.event, before.transfer) {
-            (&Event::Transfer { to }, None)
+            (&RaftEvent::Transfer { to }, None)
                 if votes(group, to) && self.link(to).is_some_and(|it| it.has_answered) =>
             {
                 ensure!(view.transfer == Some(to), "transfer-ignored", "a transfer does not begin");
             }
-            (Event::Transfer { .. } | Event::Unreachable(_), _) => {}
+            (RaftEvent::Transfer { .. } | RaftEvent::Unreachable(_), _) => {}
             (_, Some(to)) if view.transfer.is_none() && votes(group, to) => {
                 let is_old = self.transfer_age >= *TRANSFER_TIMEOUTS.start();
                 ensure!(is_old, "transfer-cut-short", "a transfer gets less than one timeout");

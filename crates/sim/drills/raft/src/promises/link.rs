@@ -3,7 +3,7 @@
 use quorate_drill_kit::Checked;
 use quorate_raft::{AppendOutcome, Body, Configuration, NodeId, TimerKind};
 
-use super::Step;
+use super::ObservedStep;
 use super::traffic::Traffic;
 use crate::group_rules::is_quorum;
 
@@ -42,7 +42,7 @@ impl Link {
         }
     }
 
-    pub(super) fn note(&mut self, step: &Step<'_>) {
+    pub(super) fn note(&mut self, step: &ObservedStep<'_>) {
         self.has_advanced = false;
         self.has_confirmed = false;
         if step.fires(TimerKind::Election) {
@@ -56,7 +56,7 @@ impl Link {
         }
     }
 
-    fn note_message(&mut self, step: &Step<'_>, body: &Body) {
+    fn note_message(&mut self, step: &ObservedStep<'_>, body: &Body) {
         self.silent_timeouts = 0;
         match *body {
             Body::HeartbeatReply { round } => {
@@ -86,7 +86,7 @@ impl Link {
     }
 
     /// The member chooses successors and admits changes by what the view shows of followers.
-    pub(super) fn judge_shown(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn judge_shown(&self, step: &ObservedStep<'_>) -> Checked {
         let is_true = step.view.progress.iter().any(|shown| {
             shown.id == self.id
                 && self.acknowledged <= shown.matched.0

@@ -18,8 +18,8 @@ use std::rc::Rc;
 
 use quorate_drill_kit::{Breach, Drill};
 use quorate_raft::{
-    Body, Configuration, Effect, Event, LogIndex, Message, NodeId, ProtocolView, Role, Round, Term,
-    TimerKind,
+    Body, Configuration, Effect, LogIndex, Message, NodeId, ProtocolView, RaftEvent, Role, Round,
+    Term, TimerKind,
 };
 
 use crate::harness::Node;
@@ -34,9 +34,9 @@ pub(crate) struct Promises {
 }
 
 /// One event, its effects, and the member before and after it.
-struct Step<'a> {
+struct ObservedStep<'a> {
     before: Before,
-    event: &'a Event,
+    event: &'a RaftEvent,
     /// The event's sender and body, if it is a message and not of an earlier term.
     heard: Option<(NodeId, &'a Body)>,
     effects: &'a [Effect],
@@ -75,13 +75,13 @@ impl Promises {
         &mut self,
         drill: &mut Drill,
         node: &mut Node,
-        event: &Event,
+        event: &RaftEvent,
     ) -> Result<Vec<Effect>, Breach> {
         let before = Before::new(node, event);
         node.handle(event.clone())?;
         let effects = node.drain()?;
         drill.observe(effects.len());
-        let step = Step::new(before, event, &effects, node);
+        let step = ObservedStep::new(before, event, &effects, node);
         self.follower.judge(drill, &step)?;
         self.voter.judge(&step)?;
         self.campaign.judge(drill, &step, &self.voter)?;
@@ -102,7 +102,7 @@ impl Promises {
 }
 
 impl Before {
-    fn new(node: &Node, event: &Event) -> Before {
+    fn new(node: &Node, event: &RaftEvent) -> Before {
         let view = node.raft().view();
         Before {
             term: view.term,
@@ -119,10 +119,15 @@ impl Before {
     }
 }
 
-impl<'a> Step<'a> {
-    fn new(before: Before, event: &'a Event, effects: &'a [Effect], node: &'a Node) -> Step<'a> {
+impl<'a> ObservedStep<'a> {
+    fn new(
+        before: Before,
+        event: &'a RaftEvent,
+        effects: &'a [Effect],
+        node: &'a Node,
+    ) -> ObservedStep<'a> {
         let heard = match event {
-            Event::Message(it) if it.term.0 >= before.term.0 => Some((it.from, &it.body)),
+            RaftEvent::Message(it) if it.term.0 >= before.term.0 => Some((it.from, &it.body)),
             _ => None,
         };
         let mut sent = Vec::new();
@@ -131,7 +136,7 @@ impl<'a> Step<'a> {
                 sent.push(message);
             }
         }
-        Step { before, event, heard, effects, sent, node, view: node.raft().view() }
+        ObservedStep { before, event, heard, effects, sent, node, view: node.raft().view() }
     }
 
     fn sends(&self, to: NodeId, is_meant: impl Fn(&Body) -> bool) -> bool {
@@ -139,7 +144,7 @@ impl<'a> Step<'a> {
     }
 
     fn fires(&self, timer: TimerKind) -> bool {
-        matches!(self.event, Event::Timer(it) if *it == timer)
+        matches!(self.event, RaftEvent::Timer(it) if *it == timer)
     }
 
     fn sets(&self, timer: TimerKind) -> bool {

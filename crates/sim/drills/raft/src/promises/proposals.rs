@@ -2,18 +2,18 @@
 
 use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::same;
-use quorate_raft::{ChangeError, DropReason, Effect, Event, Role};
+use quorate_raft::{ChangeError, DropReason, Effect, RaftEvent, Role};
 
-use super::Step;
+use super::ObservedStep;
 use crate::group_rules::changed;
 
-pub(super) fn judge(step: &Step<'_>) -> Checked {
+pub(super) fn judge(step: &ObservedStep<'_>) -> Checked {
     let (sizes, change) = match step.event {
-        Event::Propose { sizes } if !sizes.is_empty() => (&sizes[..], None),
-        Event::ProposeChange { change, size } => (std::slice::from_ref(size), Some(change)),
+        RaftEvent::Propose { sizes } if !sizes.is_empty() => (&sizes[..], None),
+        RaftEvent::ProposeChange { change, size } => (std::slice::from_ref(size), Some(change)),
         _ => return Ok(()),
     };
-    let Step { node, before, .. } = step;
+    let ObservedStep { node, before, .. } = step;
     let log = &node.log;
     let previous = before.end.1.0;
     let bytes: u64 = sizes.iter().copied().map(u64::from).sum();

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_drill_kit::Checked;
-use quorate_raft::{Body, Effect, Event, LogIndex, Message, NodeId, ReadId, Round};
+use quorate_raft::{Body, Effect, LogIndex, Message, NodeId, RaftEvent, ReadId, Round};
 
-use super::Step;
+use super::ObservedStep;
 use super::link::{Link, has_quorum};
 
 /// The first round after a read confirms it. One more is no harm, but steady load must add no others.
@@ -28,12 +28,12 @@ pub(crate) struct Reads {
 }
 
 impl Reads {
-    pub(super) fn judge(&mut self, step: &Step<'_>, links: &[Link]) -> Checked {
-        let Step { node, before, .. } = step;
+    pub(super) fn judge(&mut self, step: &ObservedStep<'_>, links: &[Link]) -> Checked {
+        let ObservedStep { node, before, .. } = step;
         self.inherited.get_or_insert(before.end.1.0);
         self.has_begun_transfer |= before.transfer.is_some();
         let request = match (step.event, step.heard) {
-            (&Event::Read(id) | &Event::LeaseRead { id, .. }, _) => Some((id, node.id)),
+            (&RaftEvent::Read(id) | &RaftEvent::LeaseRead { id, .. }, _) => Some((id, node.id)),
             (_, Some((from, &Body::ReadIndex { id }))) => Some((id, from)),
             _ => None,
         };
@@ -43,8 +43,10 @@ impl Reads {
             self.waiting.push_back((id, from));
         }
         // Another leader vouches for such an answer.
-        let is_relayed =
-            matches!(step.event, Event::Message(Message { body: Body::ReadIndexReply { .. }, .. }));
+        let is_relayed = matches!(
+            step.event,
+            RaftEvent::Message(Message { body: Body::ReadIndexReply { .. }, .. })
+        );
         for effect in step.effects {
             match *effect {
                 Effect::ReadReady { .. } if is_relayed => {}
@@ -92,15 +94,15 @@ impl Reads {
         }
     }
 
-    fn has_lease(&self, step: &Step<'_>) -> bool {
-        let Event::LeaseRead { round, .. } = *step.event else { return false };
+    fn has_lease(&self, step: &ObservedStep<'_>) -> bool {
+        let RaftEvent::LeaseRead { round, .. } = *step.event else { return false };
         let is_confirmed = round.number > 0 && Some(round) <= step.before.confirmed;
         is_confirmed && round.term == step.view.term && !self.has_asked_successor
     }
 
     fn judge_answer(
         &mut self,
-        step: &Step<'_>,
+        step: &ObservedStep<'_>,
         links: &[Link],
         read: (ReadId, NodeId),
         index: LogIndex,
@@ -116,11 +118,11 @@ impl Reads {
 
     fn judge_waiting(
         &self,
-        step: &Step<'_>,
+        step: &ObservedStep<'_>,
         links: &[Link],
         request: Option<(ReadId, NodeId)>,
     ) -> Checked {
-        let Step { node, view, before, .. } = step;
+        let ObservedStep { node, view, before, .. } = step;
         let group = node.log.group();
         let has_all = |round| has_quorum(group, links, true, &|it| it.round >= round);
         let confirmer = links.iter().find(|link| link.has_confirmed);
@@ -131,7 +133,7 @@ impl Reads {
         let is_known = |from| from == node.id || group.contains(from);
         let Some(&oldest) = self.waiting.iter().find(|it| is_known(it.1)) else { return Ok(()) };
         let is_latest = match *step.event {
-            Event::LeaseRead { round, .. } => Some(round) == before.confirmed,
+            RaftEvent::LeaseRead { round, .. } => Some(round) == before.confirmed,
             _ => false,
         };
         let has_use_of_lease = is_latest && self.has_lease(step) && !self.has_begun_transfer;
@@ -150,15 +152,15 @@ impl Reads {
     }
 }
 
-fn is_confirmed(step: &Step<'_>, links: &[Link], round: u64) -> bool {
+fn is_confirmed(step: &ObservedStep<'_>, links: &[Link], round: u64) -> bool {
     let groups = [&step.before.group, step.node.log.group()];
     groups.iter().any(|group| has_quorum(group, links, true, &|it| it.round >= round))
 }
 
 /// A member that does not lead asks its leader, and passes on what that answers.
-pub(super) fn judge_forwarding(step: &Step<'_>) -> Checked {
+pub(super) fn judge_forwarding(step: &ObservedStep<'_>) -> Checked {
     let is_served = match (step.event, step.heard) {
-        (&Event::Read(id) | &Event::LeaseRead { id, .. }, _) => match step.view.leader {
+        (&RaftEvent::Read(id) | &RaftEvent::LeaseRead { id, .. }, _) => match step.view.leader {
             Some(leader) => step.sends(leader, |body| *body == Body::ReadIndex { id }),
             None => step.effects.contains(&Effect::ReadDropped { id }),
         },

@@ -2,12 +2,12 @@
 
 use quorate_drill_kit::Checked;
 use quorate_raft::TimerKind::{Election, Heartbeat, Jitter};
-use quorate_raft::{Body, Effect, Event};
+use quorate_raft::{Body, Effect, RaftEvent};
 
-use super::Step;
+use super::ObservedStep;
 
-pub(super) fn judge(step: &Step<'_>) -> Checked {
-    let Step { node, view, before, .. } = step;
+pub(super) fn judge(step: &ObservedStep<'_>) -> Checked {
+    let ObservedStep { node, view, before, .. } = step;
     let runs = |timer| node.timer(timer).is_some();
     let will_wake = match node.leads() {
         true => runs(Election) && runs(Heartbeat),
@@ -45,7 +45,7 @@ pub(super) fn judge(step: &Step<'_>) -> Checked {
     Ok(())
 }
 
-fn may_restart_timeout(step: &Step<'_>) -> bool {
+fn may_restart_timeout(step: &ObservedStep<'_>) -> bool {
     let grants = |body: &Body| {
         matches!(
             body,
@@ -53,9 +53,9 @@ fn may_restart_timeout(step: &Step<'_>) -> bool {
         )
     };
     match (step.event, step.heard) {
-        (Event::Timer(Election), _) => true,
-        (Event::Timer(Jitter), _) => step.before.has_timed_out,
-        (Event::Transfer { .. }, _) => step.view.transfer != step.before.transfer,
+        (RaftEvent::Timer(Election), _) => true,
+        (RaftEvent::Timer(Jitter), _) => step.before.has_timed_out,
+        (RaftEvent::Transfer { .. }, _) => step.view.transfer != step.before.transfer,
         (_, Some((_, Body::Commit { .. } | Body::ReadIndexReply { .. } | Body::TimeoutNow))) => {
             true
         }

@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use quorate_raft::{Event, NodeId, TimerKind};
+use quorate_raft::{NodeId, RaftEvent, TimerKind};
 
-use super::Step;
+use super::ObservedStep;
 
 #[derive(Clone, Default)]
 pub(crate) struct Traffic {
@@ -37,12 +37,12 @@ pub(crate) struct Traffic {
 }
 
 impl Traffic {
-    pub(super) fn note_local_event(&mut self, event: &Event, follower: NodeId) {
+    pub(super) fn note_local_event(&mut self, event: &RaftEvent, follower: NodeId) {
         match *event {
-            Event::Timer(TimerKind::Heartbeat) if self.is_sound => self.is_overdue = true,
-            Event::Timer(TimerKind::Heartbeat) => self.doubt(),
-            Event::Unreachable(to) if to == follower => self.lose(),
-            Event::SnapshotReport { to, delivered } if to == follower => {
+            RaftEvent::Timer(TimerKind::Heartbeat) if self.is_sound => self.is_overdue = true,
+            RaftEvent::Timer(TimerKind::Heartbeat) => self.doubt(),
+            RaftEvent::Unreachable(to) if to == follower => self.lose(),
+            RaftEvent::SnapshotReport { to, delivered } if to == follower => {
                 if let Some(index) = self.snapshot.take() {
                     self.lose();
                     self.delivered = if delivered { index } else { 0 };
@@ -52,14 +52,19 @@ impl Traffic {
         }
     }
 
-    pub(super) fn note_heartbeat_answer(&mut self, step: &Step<'_>, is_news: bool) {
+    pub(super) fn note_heartbeat_answer(&mut self, step: &ObservedStep<'_>, is_news: bool) {
         self.idle_rounds += usize::from(is_news);
         self.has_refused &= !is_news;
         self.is_overdue |= !self.has_ample_room(step);
         self.doubt();
     }
 
-    pub(super) fn note_acceptance(&mut self, step: &Step<'_>, acknowledged: u64, is_news: bool) {
+    pub(super) fn note_acceptance(
+        &mut self,
+        step: &ObservedStep<'_>,
+        acknowledged: u64,
+        is_news: bool,
+    ) {
         self.delivered = 0;
         self.unanswered.retain(|(last, _)| *last > acknowledged);
         self.snapshot.take_if(|index| acknowledged >= step.node.log.base.min(*index));
@@ -110,7 +115,7 @@ impl Traffic {
     }
 
     /// A leader may keep a reserve, or wait for a fuller message, once it uses a quarter of its window.
-    pub(super) fn has_ample_room(&self, step: &Step<'_>) -> bool {
+    pub(super) fn has_ample_room(&self, step: &ObservedStep<'_>) -> bool {
         let limits = &step.node.options;
         let (messages, bytes) = self.under_way_after(0);
         let with_next = bytes.saturating_add(limits.max_bytes_per_message);

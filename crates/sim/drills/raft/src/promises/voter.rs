@@ -2,9 +2,9 @@
 
 use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::same;
-use quorate_raft::{Body, Event, LogIndex, Message, Role, Term, TimerKind};
+use quorate_raft::{Body, LogIndex, Message, RaftEvent, Role, Term, TimerKind};
 
-use super::Step;
+use super::ObservedStep;
 use crate::group_rules::votes;
 use crate::harness::Node;
 
@@ -33,12 +33,12 @@ impl Voter {
         Voter { is_loyal, is_free: false, turns: 0, has_refused: false }
     }
 
-    pub(super) fn judge(&mut self, step: &Step<'_>) -> Checked {
-        if let Event::Message(message) = step.event {
+    pub(super) fn judge(&mut self, step: &ObservedStep<'_>) -> Checked {
+        if let RaftEvent::Message(message) = step.event {
             self.judge_term(step, message)?;
             self.judge_answer(step, message)?;
         }
-        let Step { view, node, .. } = step;
+        let ObservedStep { view, node, .. } = step;
         if step.fires(TimerKind::Election) && step.before.role != Role::Leader {
             self.is_loyal = false;
             self.is_free = true;
@@ -58,12 +58,12 @@ impl Voter {
         Ok(())
     }
 
-    fn is_bound(&self, step: &Step<'_>) -> bool {
+    fn is_bound(&self, step: &ObservedStep<'_>) -> bool {
         self.is_loyal || step.before.role == Role::Leader
     }
 
-    fn judge_term(&self, step: &Step<'_>, message: &Message) -> Checked {
-        let Step { view, before, .. } = step;
+    fn judge_term(&self, step: &ObservedStep<'_>, message: &Message) -> Checked {
+        let ObservedStep { view, before, .. } = step;
         let is_ignored = match message.body {
             Body::PreVote { .. } => true,
             Body::RequestVote { transfer: false, .. } if self.is_bound(step) => true,
@@ -86,8 +86,8 @@ impl Voter {
         Ok(())
     }
 
-    fn judge_answer(&mut self, step: &Step<'_>, request: &Message) -> Checked {
-        let Step { node, before, .. } = step;
+    fn judge_answer(&mut self, step: &ObservedStep<'_>, request: &Message) -> Checked {
+        let ObservedStep { node, before, .. } = step;
         let is_fit =
             |end: (Term, LogIndex)| step.heard.is_some() && end >= before.end && node.trusts(end);
         let (grant, may, must) = match request.body {

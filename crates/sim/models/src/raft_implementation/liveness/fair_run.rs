@@ -10,7 +10,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_raft::{Body, Effect, Event, Message, Raft, Role, TimerKind};
+use quorate_raft::{Body, Effect, Message, Raft, RaftEvent, Role, TimerKind};
 
 use super::goals::{Leader, Timeout};
 use super::mistake::Mistake;
@@ -61,7 +61,7 @@ impl FairRun {
     pub(super) fn next_timeout(&mut self) -> Timeout {
         for member in self.members() {
             if self.leads(member) {
-                self.handle_and_deliver(member, Event::Propose { sizes: 1.into() });
+                self.handle_and_deliver(member, RaftEvent::Propose { sizes: 1.into() });
             }
         }
         for _ in 0..ELECTION_TICKS {
@@ -101,7 +101,7 @@ impl FairRun {
             for timer in TIMERS {
                 let is_due = self.deadlines[usize::from(member)][timer as usize] == Some(self.now);
                 if is_due && !self.mistake.withholds(timer, self.core(member)) {
-                    self.handle_and_deliver(member, Event::Timer(timer));
+                    self.handle_and_deliver(member, RaftEvent::Timer(timer));
                 }
             }
         }
@@ -120,7 +120,7 @@ impl FairRun {
     }
 
     /// Handles an event, and all messages that follow from it.
-    fn handle_and_deliver(&mut self, member: u8, event: Event) {
+    fn handle_and_deliver(&mut self, member: u8, event: RaftEvent) {
         self.handle(member, event);
         for _ in 0..MAX_MESSAGES {
             let Some(message) = self.in_flight.pop_front() else { return };
@@ -133,24 +133,24 @@ impl FairRun {
         let sender = member_index(message.from);
         let receiver = member_index(message.to);
         if let Some(answer) = self.mistake.answers(&message) {
-            return self.handle(sender, Event::Message(answer));
+            return self.handle(sender, RaftEvent::Message(answer));
         }
         let delivered = self.fairness.network.delivers(sender, receiver, self.now / ELECTION_TICKS);
         if matches!(message.body, Body::Snapshot(_)) {
-            self.handle(sender, Event::SnapshotReport { to: message.to, delivered });
+            self.handle(sender, RaftEvent::SnapshotReport { to: message.to, delivered });
         }
         if delivered {
             self.mistake.in_transit()(&mut message);
-            self.handle(receiver, Event::Message(message));
+            self.handle(receiver, RaftEvent::Message(message));
         }
     }
 
-    fn handle(&mut self, member: u8, event: Event) {
+    fn handle(&mut self, member: u8, event: RaftEvent) {
         let at = usize::from(member);
         self.cores[at].handle(event);
         while let Some(effect) = self.cores[at].poll() {
             match effect {
-                Effect::Persist { id, .. } => self.cores[at].handle(Event::Persisted(id)),
+                Effect::Persist { id, .. } => self.cores[at].handle(RaftEvent::Persisted(id)),
                 Effect::Send { message, .. } => self.in_flight.push_back(message),
                 Effect::SetTimer(timer) => self.set_timer(member, timer),
                 // The goals read the commit index, and nobody asks for a read.

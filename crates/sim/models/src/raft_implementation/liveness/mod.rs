@@ -41,8 +41,8 @@ pub(crate) enum State {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Step {
-    Round(rounds::Step),
+pub(crate) enum LivenessStep {
+    Round(rounds::PerRoundStep),
     Settle(Fairness),
 }
 
@@ -77,36 +77,41 @@ impl Liveness {
 impl Model for Liveness {
     type State = State;
     type Packed = State;
-    type Step = Step;
+    type Step = LivenessStep;
 
     fn initial(&self) -> State {
         State::Unsettled(self.rounds.initial())
     }
 
-    fn steps(&self, state: &State, next: &mut Vec<(Step, State)>) {
+    fn steps(&self, state: &State, next: &mut Vec<(LivenessStep, State)>) {
         let State::Unsettled(state) = state else { return };
         let mut rounds = Vec::new();
         self.rounds.steps(state, &mut rounds);
         for (step, after) in rounds {
-            next.push((Step::Round(step), State::Unsettled(after)));
+            next.push((LivenessStep::Round(step), State::Unsettled(after)));
         }
         for &fairness in &self.fair {
-            next.push((Step::Settle(fairness), State::Settled(state.without_history(), fairness)));
+            next.push((
+                LivenessStep::Settle(fairness),
+                State::Settled(state.without_history(), fairness),
+            ));
         }
     }
 
-    fn is_redundant(&self, state: &State, step: Step) -> bool {
+    fn is_redundant(&self, state: &State, step: LivenessStep) -> bool {
         match (state, step) {
-            (State::Unsettled(state), Step::Round(step)) => self.rounds.is_redundant(state, step),
+            (State::Unsettled(state), LivenessStep::Round(step)) => {
+                self.rounds.is_redundant(state, step)
+            }
             _ => false,
         }
     }
 
     /// A walk ends when the network settles, so that has to be rare.
-    fn weight(&self, step: Step, _: bool) -> u32 {
+    fn weight(&self, step: LivenessStep, _: bool) -> u32 {
         match step {
-            Step::Round(_) => 4 * self.fair.len() as u32,
-            Step::Settle(_) => 2,
+            LivenessStep::Round(_) => 4 * self.fair.len() as u32,
+            LivenessStep::Settle(_) => 2,
         }
     }
 
@@ -134,10 +139,10 @@ impl Model for Liveness {
         [own.into(), self.rounds.marks()].concat()
     }
 
-    fn mark(&self, before: &State, step: Step, after: &State) -> u32 {
+    fn mark(&self, before: &State, step: LivenessStep, after: &State) -> u32 {
         match (before, step, after) {
-            (State::Unsettled(before), Step::Round(step), State::Unsettled(after)) => {
-                let is_in_vain = matches!(step, rounds::Step::StandInVain { .. });
+            (State::Unsettled(before), LivenessStep::Round(step), State::Unsettled(after)) => {
+                let is_in_vain = matches!(step, rounds::PerRoundStep::StandInVain { .. });
                 u32::from(is_in_vain) << 1 | self.rounds.mark(before, step, after) << 2
             }
             _ => 1,
@@ -148,10 +153,10 @@ impl Model for Liveness {
         self.rounds.preface()
     }
 
-    fn describe_step(&self, step: Step) -> String {
+    fn describe_step(&self, step: LivenessStep) -> String {
         match step {
-            Step::Round(step) => self.rounds.describe_step(step),
-            Step::Settle(Fairness { network, quickest }) => {
+            LivenessStep::Round(step) => self.rounds.describe_step(step),
+            LivenessStep::Settle(Fairness { network, quickest }) => {
                 format!("from now on {network}; n{quickest} is the quickest to stand")
             }
         }
@@ -167,8 +172,8 @@ impl Model for Liveness {
         }
     }
 
-    fn frames(&self, path: &Path<Step, State>, violated: Option<&str>) -> Frames {
-        let members = |_: &[Step], state: &State| {
+    fn frames(&self, path: &Path<LivenessStep, State>, violated: Option<&str>) -> Frames {
+        let members = |_: &[LivenessStep], state: &State| {
             let (State::Unsettled(state) | State::Settled(state, _)) = state;
             self.rounds.cores(state).iter().map(replica::of).collect()
         };

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::exchange::Exchange;
 use super::message::{Body, End, Message};
-use super::{BrokenRule, Event, ServerId, diverges};
+use super::{BrokenRule, ServerEvent, ServerId, diverges};
 
 /// The role of a server in its term. During PreVote a server counts as a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -218,13 +218,13 @@ impl Server {
     pub(super) fn step(
         &mut self,
         id: ServerId,
-        event: &Event,
+        event: &ServerEvent,
         after: &ServerState,
         group: &dyn Group,
         committed: &[u64],
     ) -> Result<(), BrokenRule> {
         let received = match event {
-            Event::Receive { from, message } => Some((*from, message)),
+            ServerEvent::Receive { from, message } => Some((*from, message)),
             _ => None,
         };
         let result = self

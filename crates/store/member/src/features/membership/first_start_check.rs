@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_raft::{Body, Event, LogIndex, Message, NodeId, Term, TimerKind};
+use quorate_raft::{Body, LogIndex, Message, NodeId, RaftEvent, Term, TimerKind};
 
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::{HaltReason, Output, PeerMessage, Ticket};
@@ -117,7 +117,7 @@ impl FirstStart {
                     && core.consensus.leads()
                     && self.early_heartbeats.insert(from, term) != Some(term)
                 {
-                    actions.push(Action::Step(Event::Timer(TimerKind::Heartbeat)));
+                    actions.push(Action::Step(RaftEvent::Timer(TimerKind::Heartbeat)));
                 }
             }
             // The answer is late, and may refer to an announcement made since this start.

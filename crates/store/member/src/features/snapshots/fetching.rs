@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_mvcc::{ChunkId, Incoming, Manifest, SegmentId};
-use quorate_raft::{Event, LogIndex, Message, NodeId, Term};
+use quorate_raft::{LogIndex, Message, NodeId, RaftEvent, Term};
 use quorate_vfs::{Disk, DiskError, DiskOp};
 
 use super::Snapshots;
@@ -123,7 +123,7 @@ impl Snapshots {
         let snapshot = snapshot_of(&message).expect("the message has a snapshot").clone();
         let view = core.consensus.raft.view();
         if message.term < view.term || snapshot.index <= view.commit {
-            actions.push(Action::Step(Event::Message(message)));
+            actions.push(Action::Step(RaftEvent::Message(message)));
             return;
         }
         // The member drops an unreadable manifest, and the leader sends it again.

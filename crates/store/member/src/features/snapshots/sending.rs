@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_mvcc::{ChunkId, SegmentInfo};
-use quorate_raft::{Event, LogIndex, NodeId, Snapshot};
+use quorate_raft::{LogIndex, NodeId, RaftEvent, Snapshot};
 use quorate_vfs::{Disk, DiskError};
 
 use super::Snapshots;
@@ -120,7 +120,7 @@ impl Snapshots {
             // away. A new snapshot names the current segments.
             self.needs_new = true;
             self.outgoing.retain(|outgoing| outgoing.to != to);
-            actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
+            actions.push(Action::Step(RaftEvent::SnapshotReport { to, delivered: false }));
             return;
         }
         outgoing.requested = Some(chunk);
@@ -158,7 +158,7 @@ impl Snapshots {
         for OutgoingSnapshot { to, .. } in
             self.outgoing.extract_if(.., |outgoing| outgoing.last_activity.0 <= before)
         {
-            actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
+            actions.push(Action::Step(RaftEvent::SnapshotReport { to, delivered: false }));
         }
     }
 }

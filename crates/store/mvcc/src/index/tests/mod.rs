@@ -228,7 +228,7 @@ impl Pair {
 }
 
 #[derive(Clone, Debug)]
-enum Step {
+enum IndexOperation {
     Put(Vec<u8>),
     Delete(Vec<u8>, Vec<u8>),
     Read {
@@ -259,16 +259,16 @@ fn range_end() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![2 => Just(Vec::new()), 1 => Just(vec![0]), 5 => key()]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = IndexOperation> {
     let part = || 0..=256_i64;
     let read = (key(), range_end(), part(), prop_oneof![Just(usize::MAX), 0..40_usize]);
     prop_oneof![
-        120 => key().prop_map(Step::Put),
-        3 => (key(), Just(Vec::new())).prop_map(|(key, end)| Step::Delete(key, end)),
-        1 => (key(), range_end()).prop_map(|(key, end)| Step::Delete(key, end)),
-        8 => read.prop_map(|(key, end, part, limit)| Step::Read { key, end, part, limit }),
+        120 => key().prop_map(IndexOperation::Put),
+        3 => (key(), Just(Vec::new())).prop_map(|(key, end)| IndexOperation::Delete(key, end)),
+        1 => (key(), range_end()).prop_map(|(key, end)| IndexOperation::Delete(key, end)),
+        8 => read.prop_map(|(key, end, part, limit)| IndexOperation::Read { key, end, part, limit }),
         1 => ([part(), part()], 0..9_usize, 1..200_usize).prop_map(|(parts, abandoned, budget)| {
-            Step::Compact { parts, abandoned, budget }
+            IndexOperation::Compact { parts, abandoned, budget }
         }),
     ]
 }
@@ -289,14 +289,14 @@ proptest! {
                 Revision(compacted.0 + (pair.revision.0 - compacted.0) * part / 256)
             };
             match step {
-                Step::Put(key) => pair.put(&key),
-                Step::Delete(key, end) => pair.delete(KeyRange::new(&key, &end)),
-                Step::Read { key, end, part, limit } => {
+                IndexOperation::Put(key) => pair.put(&key),
+                IndexOperation::Delete(key, end) => pair.delete(KeyRange::new(&key, &end)),
+                IndexOperation::Read { key, end, part, limit } => {
                     let range = KeyRange::new(&key, &end);
                     pair.check_read(range, position(part), limit);
                     pair.check_read(range, pair.revision, limit);
                 }
-                Step::Compact { parts, abandoned, budget } => {
+                IndexOperation::Compact { parts, abandoned, budget } => {
                     let (first, second) = (position(parts[0]), position(parts[0].max(parts[1])));
                     let (mut dropped, mut cursor) = (Vec::new(), Cursor::default());
                     for _ in 0..abandoned {

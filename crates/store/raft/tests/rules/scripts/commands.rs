@@ -9,7 +9,7 @@ use super::message_selection::link;
 use crate::group::{ELECTION_MS, Group};
 use crate::script_output::{Narration, Payload};
 use quorate_raft::{
-    Body, Change, Event, List, LogIndex, MembershipChange, Message, NodeId, Options, Role,
+    Body, Change, List, LogIndex, MembershipChange, Message, NodeId, Options, RaftEvent, Role,
     Snapshot, Term, TimerKind, Transition,
 };
 use quorate_raft_drills::harness::{Disk, Node};
@@ -560,7 +560,7 @@ impl Run {
 
     fn propose_change(&mut self, id: NodeId, change: MembershipChange) -> Result<(), String> {
         self.must_be_up(id)?;
-        self.group.event(id, Event::ProposeChange { change, size: ENTRY_BYTES });
+        self.group.event(id, RaftEvent::ProposeChange { change, size: ENTRY_BYTES });
         Ok(())
     }
 
@@ -569,7 +569,7 @@ impl Run {
         let id = self.running(words)?;
         words.expect("to")?;
         let to = words.node()?;
-        self.group.event(id, Event::Transfer { to });
+        self.group.event(id, RaftEvent::Transfer { to });
         Ok(())
     }
 
@@ -580,9 +580,9 @@ impl Run {
         let what = words.word("what happened")?;
         let to = words.node()?;
         let event = match what {
-            "unreachable" => Event::Unreachable(to),
-            "snapshot-arrived" => Event::SnapshotReport { to, delivered: true },
-            "snapshot-failed" => Event::SnapshotReport { to, delivered: false },
+            "unreachable" => RaftEvent::Unreachable(to),
+            "snapshot-arrived" => RaftEvent::SnapshotReport { to, delivered: true },
+            "snapshot-failed" => RaftEvent::SnapshotReport { to, delivered: false },
             _ => return Err(format!("{what:?} is nothing that a transport reports")),
         };
         self.group.event(id, event);

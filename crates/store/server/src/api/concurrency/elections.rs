@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use quorate_member::recipes::{
-    Acquisition, Departure, LockKey, Observation, RecipeError, Step, leader, led_by, proclaim,
-    proclaimed,
+    Acquisition, Departure, LockKey, Observation, RecipeError, RecipeStep, leader, led_by,
+    proclaim, proclaimed,
 };
 use quorate_member::{ResponseBody, StreamResponse};
 use quorate_mvcc::{EventKind, KeyValue, LeaseId, Revision, WatchNews, WatchRequest};
@@ -117,18 +117,18 @@ impl Observer {
         let mut observation = Observation::of(name);
         loop {
             match observation.next() {
-                Step::Done(RecipeError::Refused(error)) => {
+                RecipeStep::Done(RecipeError::Refused(error)) => {
                     return Err(Refusal::Member(error).into());
                 }
-                Step::Done(error) => return Err(from_recipe(error)),
-                Step::Wait(watch) => {
+                RecipeStep::Done(error) => return Err(from_recipe(error)),
+                RecipeStep::Wait(watch) => {
                     match watch.range_end.is_empty() {
                         true => self.follow_leader(watch).await?,
                         false => self.api.wait_for(&self.caller, watch).await?,
                     }
                     observation.woken();
                 }
-                Step::Ask(request) => {
+                RecipeStep::Ask(request) => {
                     let answer = self.api.try_call(&self.caller, request).await?;
                     let header = answer.as_ref().ok().map(|answer| self.api.header_of(answer));
                     if let Some(proclamation) = observation.answered(answer) {

@@ -10,7 +10,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::time::Duration;
 
-use quorate_member::recipes::{Acquisition, Departure, LockKey, RecipeError, Step};
+use quorate_member::recipes::{Acquisition, Departure, LockKey, RecipeError, RecipeStep};
 use quorate_member::{
     Error, LeaseRequest, LeaseResponse, Request, Response, ResponseBody, StreamRequest,
     StreamResponse,
@@ -49,12 +49,12 @@ impl AcquiringCall {
         let mut has_begun = false;
         let place = loop {
             match acquisition.next() {
-                Step::Done(outcome) => break outcome.map_err(from_recipe)?,
-                Step::Wait(watch) => {
+                RecipeStep::Done(outcome) => break outcome.map_err(from_recipe)?,
+                RecipeStep::Wait(watch) => {
                     self.api.wait_for(&self.caller, watch).await?;
                     acquisition.woken();
                 }
-                Step::Ask(request) => {
+                RecipeStep::Ask(request) => {
                     let api = self.api.clone();
                     let caller = self.caller.clone();
                     let call = Box::pin(async move { api.try_call(&caller, request).await });
@@ -116,9 +116,9 @@ impl Api {
         let mut header = None;
         loop {
             let request = match departure.next() {
-                Step::Ask(request) => request,
-                Step::Done(outcome) => return Ok((header, outcome)),
-                Step::Wait(_) => unreachable!("a departure needs no watch"),
+                RecipeStep::Ask(request) => request,
+                RecipeStep::Done(outcome) => return Ok((header, outcome)),
+                RecipeStep::Wait(_) => unreachable!("a departure needs no watch"),
             };
             let is_first_look = matches!(request, Request::Range(_));
             let mut answer = self.try_call(caller, request).await?;

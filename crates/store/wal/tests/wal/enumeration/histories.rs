@@ -15,7 +15,7 @@ pub(super) const METADATA: &str = "member";
 const UNCOMMITTED: u64 = 2;
 
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum LogWrite {
     /// Each history begins with this.
     ThreeEntries,
     ShortEntry,
@@ -31,20 +31,20 @@ enum Step {
     LongerSnapshotOfLeader,
 }
 
-const STEPS: [Step; 8] = [
-    Step::ShortEntry,
-    Step::LongEntry,
-    Step::Overwrite,
-    Step::Vote,
-    Step::VoteInNewSegment,
-    Step::OwnSnapshot,
-    Step::ShorterSnapshotOfLeader,
-    Step::LongerSnapshotOfLeader,
+const STEPS: [LogWrite; 8] = [
+    LogWrite::ShortEntry,
+    LogWrite::LongEntry,
+    LogWrite::Overwrite,
+    LogWrite::Vote,
+    LogWrite::VoteInNewSegment,
+    LogWrite::OwnSnapshot,
+    LogWrite::ShorterSnapshotOfLeader,
+    LogWrite::LongerSnapshotOfLeader,
 ];
 
 /// Batch `n` leads from `states[n]` and `disks[n]` to the next of each.
 pub(super) struct History {
-    steps: Vec<Step>,
+    steps: Vec<LogWrite>,
     states: Vec<State>,
     pub(super) disks: Vec<MemDisk>,
     pub(super) operations: Vec<Vec<DiskOp>>,
@@ -71,7 +71,7 @@ impl History {
     /// `None` if Raft cannot take these steps.
     fn numbered(steps: u32, number: usize) -> Option<History> {
         let digits = (0..steps).map(|digit| STEPS[number / STEPS.len().pow(digit) % STEPS.len()]);
-        let steps = Vec::from_iter([Step::ThreeEntries].into_iter().chain(digits));
+        let steps = Vec::from_iter([LogWrite::ThreeEntries].into_iter().chain(digits));
         let (mut disk, wal) = created(OPTIONS);
         let mut writer = Writer { wal, state: State::default(), newest_snapshot: 0 };
         let mut states = vec![writer.state.clone()];
@@ -129,32 +129,32 @@ struct Writer {
 }
 
 impl Writer {
-    fn take(&mut self, step: Step) -> Option<()> {
+    fn take(&mut self, step: LogWrite) -> Option<()> {
         let last = self.state.end().1;
         let commit = self.state.hard_state.commit;
         match step {
-            Step::ThreeEntries => {
+            LogWrite::ThreeEntries => {
                 self.enter_term(0);
                 self.append(1, &[30; 3]);
             }
-            Step::ShortEntry => self.append(last + 1, &[20]),
-            Step::LongEntry => self.append(last + 1, &[700]),
-            Step::Overwrite if commit < last => {
+            LogWrite::ShortEntry => self.append(last + 1, &[20]),
+            LogWrite::LongEntry => self.append(last + 1, &[700]),
+            LogWrite::Overwrite if commit < last => {
                 self.enter_term(0);
                 self.append(commit + 1, &[20]);
             }
-            Step::Vote => self.enter_term(2),
-            Step::VoteInNewSegment => {
+            LogWrite::Vote => self.enter_term(2),
+            LogWrite::VoteInNewSegment => {
                 self.wal.renew();
                 self.enter_term(3);
             }
-            Step::OwnSnapshot if commit > self.newest_snapshot => {
+            LogWrite::OwnSnapshot if commit > self.newest_snapshot => {
                 let older = self.newest_snapshot;
                 self.record_snapshot(self.state.term(commit)?, commit);
                 self.wal.release_to(older);
             }
-            Step::ShorterSnapshotOfLeader if commit < last => self.install(commit + 1),
-            Step::LongerSnapshotOfLeader => self.install(last + 3),
+            LogWrite::ShorterSnapshotOfLeader if commit < last => self.install(commit + 1),
+            LogWrite::LongerSnapshotOfLeader => self.install(last + 3),
             _ => return None,
         }
         self.wal.append(Some(self.state.hard_state), [] as [Entry; 0]);

@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use quorate_world::{NoiseSeed, Stream};
 use tempfile::TempDir;
 
-use super::machine::{Machine, Step};
+use super::machine::{FileStep, Machine};
 use crate::changed_files::{ChangedFiles, FileVersion};
 use crate::kernel::fs::{Actor, Attribute, InodeKind, Replacement, SyncKind};
 use crate::loss_states::LossState;
@@ -82,7 +82,7 @@ impl Call {
             storage.tree.import_first_entry(&mounts, id)?;
         }
         match self {
-            Call::Write(letter) => machine.take(name, &Step::Rewrite(1, letter)),
+            Call::Write(letter) => machine.take(name, &FileStep::Rewrite(1, letter)),
             Call::Protect => {
                 let mode = Attribute::Mode(0o700);
                 storage.tree.set_attribute(entry.inode()?, &Actor::default(), mode, 0)
@@ -210,7 +210,7 @@ fn a_file_moves_out_of_a_temporary_folder_only_within_the_hosts_device() {
     for (name, moves) in [("/tmp/quorate-moved", is_near), ("/dev/shm/quorate-moved", false)] {
         let mut machine = Machine::on_host(Ext4, host.path());
         let expected = if moves { Ok(()) } else { Err(Errno::EXDEV) };
-        assert_eq!(machine.take(name, &Step::RenameTo("f")), expected, "{name}");
+        assert_eq!(machine.take(name, &FileStep::RenameTo("f")), expected, "{name}");
     }
 }
 
@@ -227,7 +227,7 @@ fn a_new_time_and_mode_are_lost_unless_the_file_is_synced() {
             call.on_machine(&mut machine, "f").unwrap();
             assert_ne!(attributes(&machine), old);
             assert_eq!(attributes(&machine.after(LossState::ALL_LOST)), old);
-            machine.take_all(&[("f", Step::Sync(SyncKind::Full))]);
+            machine.take_all(&[("f", FileStep::Sync(SyncKind::Full))]);
             assert_eq!(attributes(&machine.after(LossState::ALL_LOST)), attributes(&machine));
         }
     }

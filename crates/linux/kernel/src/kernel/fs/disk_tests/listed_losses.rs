@@ -5,8 +5,8 @@ use std::path::Path;
 
 use quorate_world::{NoiseSeed, Stream};
 
-use super::machine::Step::*;
-use super::machine::{Machine, Step, describe};
+use super::machine::FileStep::*;
+use super::machine::{FileStep, Machine, describe};
 use super::real_images::{MAX_LOSSES, draw_step};
 use crate::DATA_DIRECTORY;
 use crate::kernel::fs::SyncKind::Full;
@@ -21,7 +21,7 @@ fn after_random_steps(seed: u64, count: u8) -> Machine {
 }
 
 /// What `a` holds in each of the first states, and the words for that state.
-fn listed(file_system: FileSystem, steps: &[(&str, Step)], bound: usize) -> Vec<String> {
+fn listed(file_system: FileSystem, steps: &[(&str, FileStep)], bound: usize) -> Vec<String> {
     let machine = Machine::with_old_file(file_system, steps);
     let line = |loss: &PossibleLoss| {
         let file = machine.after(loss.state).state().get("a").map(|it| describe(it));

@@ -28,7 +28,7 @@ pub(super) type State = BTreeMap<String, Vec<u8>>;
 
 /// What happens to a file between its opening, which may create it, and its closing.
 #[derive(Clone, Debug)]
-pub(super) enum Step {
+pub(super) enum FileStep {
     /// Fills these bytes with a letter.
     Write(Range<u64>, u8),
     Append(u64, u8),
@@ -69,9 +69,9 @@ impl Machine {
     }
 
     /// Its file `a` durably holds two pages before the steps.
-    pub(super) fn with_old_file(file_system: FileSystem, steps: &[(&str, Step)]) -> Machine {
+    pub(super) fn with_old_file(file_system: FileSystem, steps: &[(&str, FileStep)]) -> Machine {
         let mut machine = Machine::new(file_system);
-        machine.take_all(&[("a", Step::Append(8192, b'o'))]);
+        machine.take_all(&[("a", FileStep::Append(8192, b'o'))]);
         machine.storage.write_back();
         machine.take_all(steps);
         machine
@@ -125,52 +125,56 @@ impl Machine {
     }
 
     /// A short write gives `EAGAIN`.
-    pub(super) fn take(&mut self, name: &str, step: &Step) -> Result<(), Errno> {
+    pub(super) fn take(&mut self, name: &str, step: &FileStep) -> Result<(), Errno> {
         self.world.now = self.world.now + Nanos::from_millis(STEP_MILLIS);
         self.take_at_once(name, step)
     }
 
     /// Within the tick of the step before.
-    pub(super) fn take_at_once(&mut self, name: &str, step: &Step) -> Result<(), Errno> {
+    pub(super) fn take_at_once(&mut self, name: &str, step: &FileStep) -> Result<(), Errno> {
         let (id, entry) = (self.inode(name), self.entry(name));
         let (len, directory) = (self.storage.tree[id].len(), self.inode("."));
         let synced = |has_succeeded| if has_succeeded { Ok(()) } else { Err(Errno::EIO) };
         self.storage.copy_up(&self.mounts(), id, len)?;
         self.storage.open(FILE, id);
         let result = match step.clone() {
-            Step::Write(bytes, letter) => self.write(id, &bytes, letter),
-            Step::Append(count, letter) => self.write(id, &(len..len + count), letter),
-            Step::WriteAndSync(bytes, letter) => self
+            FileStep::Write(bytes, letter) => self.write(id, &bytes, letter),
+            FileStep::Append(count, letter) => self.write(id, &(len..len + count), letter),
+            FileStep::WriteAndSync(bytes, letter) => self
                 .write(id, &bytes, letter)
                 .and_then(|()| synced(self.sync(id, FILE, bytes, SyncKind::Data))),
-            Step::Rewrite(count, letter) => self
+            FileStep::Rewrite(count, letter) => self
                 .storage
                 .set_len(&mut self.world, id, 0)
                 .and_then(|()| self.write(id, &(0..count), letter)),
-            Step::Fill(count, letter) => {
+            FileStep::Fill(count, letter) => {
                 self.storage.truncate_empty_file(id, 0);
                 self.write(id, &(0..count), letter)
             }
-            Step::Truncate(len) => self.storage.set_len(&mut self.world, id, len),
-            Step::Allocate(bytes, how) => self.storage.allocate(&mut self.world, id, bytes, how),
-            Step::Sync(kind) => synced(self.sync(id, FILE, WHOLE_FILE, kind)),
-            Step::SyncDirectory => synced(self.sync(directory, FILE, WHOLE_FILE, SyncKind::Full)),
-            Step::StartWriteBack => {
+            FileStep::Truncate(len) => self.storage.set_len(&mut self.world, id, len),
+            FileStep::Allocate(bytes, how) => {
+                self.storage.allocate(&mut self.world, id, bytes, how)
+            }
+            FileStep::Sync(kind) => synced(self.sync(id, FILE, WHOLE_FILE, kind)),
+            FileStep::SyncDirectory => {
+                synced(self.sync(directory, FILE, WHOLE_FILE, SyncKind::Full))
+            }
+            FileStep::StartWriteBack => {
                 self.storage.start_write_back(id, &WHOLE_FILE);
                 Ok(())
             }
-            Step::RenameTo(new) => {
+            FileStep::RenameTo(new) => {
                 let new = self.entry(new);
                 self.storage.rename(&mut self.world, &entry, &new, Replacement::Replace)
             }
-            Step::Remove => self.storage.unlink(&mut self.world, &entry, false),
+            FileStep::Remove => self.storage.unlink(&mut self.world, &entry, false),
         };
         self.storage.close(FILE);
         self.storage.tree.free_unused();
         result
     }
 
-    pub(super) fn take_all(&mut self, steps: &[(&str, Step)]) {
+    pub(super) fn take_all(&mut self, steps: &[(&str, FileStep)]) {
         steps.iter().for_each(|(name, step)| self.take(name, step).unwrap());
     }
 

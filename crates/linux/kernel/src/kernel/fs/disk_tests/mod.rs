@@ -11,8 +11,8 @@ use std::os::unix::fs::FileExt as _;
 use nix::errno::Errno;
 use quorate_world::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
-use self::machine::Step::*;
-use self::machine::{Machine, Step, describe};
+use self::machine::FileStep::*;
+use self::machine::{FileStep, Machine, describe};
 use super::SyncKind::{Data, Full};
 use super::{Allocation, InodeKind, Replacement, Shortage, WHOLE_FILE};
 use crate::kernel::ids::FileId;
@@ -20,7 +20,7 @@ use crate::machine_settings::FileSystem::{self, Ext4, Posix, Xfs};
 
 const RESERVE: Allocation = Allocation { reserves: true, zeroes: false, extends: true };
 
-fn machine(file_system: FileSystem, steps: &[(&str, Step)]) -> Machine {
+fn machine(file_system: FileSystem, steps: &[(&str, FileStep)]) -> Machine {
     Machine::with_old_file(file_system, steps)
 }
 
@@ -89,7 +89,7 @@ fn ext4_only_begins_to_write_a_file_that_replaces_another() {
 #[test]
 fn a_replacement_on_ext4_has_its_data_with_the_first_commit_after_its_write_back() {
     let steps = [("b", Append(9, b'n')), ("b", RenameTo("a")), ("a", SyncDirectory)];
-    let after = |seconds, steps_then: &[(&str, Step)]| {
+    let after = |seconds, steps_then: &[(&str, FileStep)]| {
         let mut machine = machine(Ext4, &steps);
         (0..seconds).for_each(|_| machine.storage.pass_second());
         machine.take_all(steps_then);

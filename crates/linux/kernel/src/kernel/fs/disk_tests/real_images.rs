@@ -22,7 +22,7 @@ use nix::libc;
 use quorate_world::{NoiseSeed, Stream};
 use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
 
-use super::machine::{Machine, STEP_MILLIS, State, Step, describe};
+use super::machine::{FileStep, Machine, STEP_MILLIS, State, describe};
 use crate::DATA_DIRECTORY;
 use crate::kernel::fs::{Allocation, SyncKind};
 use crate::machine_settings::FileSystem;
@@ -66,42 +66,44 @@ impl Mounted {
             .collect()
     }
 
-    fn take(&self, name: &str, step: &Step) -> std::io::Result<()> {
+    fn take(&self, name: &str, step: &FileStep) -> std::io::Result<()> {
         std::thread::sleep(Duration::from_millis(STEP_MILLIS));
         self.take_at_once(name, step)
     }
 
     /// The write-backs of earlier steps may still be under way.
-    fn take_at_once(&self, name: &str, step: &Step) -> std::io::Result<()> {
+    fn take_at_once(&self, name: &str, step: &FileStep) -> std::io::Result<()> {
         let flags = match step {
-            Step::WriteAndSync(..) => libc::O_DSYNC,
-            Step::Fill(..) => libc::O_TRUNC,
+            FileStep::WriteAndSync(..) => libc::O_DSYNC,
+            FileStep::Fill(..) => libc::O_TRUNC,
             _ => 0,
         };
         let path = self.0.join(name);
         let file = File::options().write(true).custom_flags(libc::O_CREAT | flags).open(&path)?;
         let write = |at, count, letter| file.write_all_at(&vec![letter; count as usize], at);
         match step.clone() {
-            Step::Write(bytes, letter) | Step::WriteAndSync(bytes, letter) => {
+            FileStep::Write(bytes, letter) | FileStep::WriteAndSync(bytes, letter) => {
                 write(bytes.start, bytes.end - bytes.start, letter)
             }
-            Step::Append(count, letter) => write(file.metadata()?.len(), count, letter),
-            Step::Rewrite(count, letter) => file.set_len(0).and_then(|()| write(0, count, letter)),
-            Step::Fill(count, letter) => write(0, count, letter),
-            Step::Truncate(len) => file.set_len(len),
-            Step::Allocate(bytes, how) => {
+            FileStep::Append(count, letter) => write(file.metadata()?.len(), count, letter),
+            FileStep::Rewrite(count, letter) => {
+                file.set_len(0).and_then(|()| write(0, count, letter))
+            }
+            FileStep::Fill(count, letter) => write(0, count, letter),
+            FileStep::Truncate(len) => file.set_len(len),
+            FileStep::Allocate(bytes, how) => {
                 let mut mode = FallocateFlags::empty();
                 mode.set(FallocateFlags::KEEP_SIZE, !how.extends);
                 mode.set(FallocateFlags::ZERO_RANGE, how.zeroes && how.reserves);
                 mode.set(FallocateFlags::PUNCH_HOLE, !how.reserves);
                 Ok(fallocate(&file, mode, bytes.start, bytes.end - bytes.start)?)
             }
-            Step::Sync(SyncKind::Data) => file.sync_data(),
-            Step::Sync(SyncKind::Full) => file.sync_all(),
-            Step::SyncDirectory => File::open(&self.0)?.sync_all(),
-            Step::StartWriteBack => Ok(fadvise(&file, 0, None, Advice::DontNeed)?),
-            Step::RenameTo(new) => fs::rename(&path, self.0.join(new)),
-            Step::Remove => fs::remove_file(&path),
+            FileStep::Sync(SyncKind::Data) => file.sync_data(),
+            FileStep::Sync(SyncKind::Full) => file.sync_all(),
+            FileStep::SyncDirectory => File::open(&self.0)?.sync_all(),
+            FileStep::StartWriteBack => Ok(fadvise(&file, 0, None, Advice::DontNeed)?),
+            FileStep::RenameTo(new) => fs::rename(&path, self.0.join(new)),
+            FileStep::Remove => fs::remove_file(&path),
         }
     }
 }
@@ -112,29 +114,31 @@ impl Drop for Mounted {
     }
 }
 
-pub(super) fn draw_step(chance: &mut Stream, letter: u8) -> (&'static str, Step) {
+pub(super) fn draw_step(chance: &mut Stream, letter: u8) -> (&'static str, FileStep) {
     let mut name = || *chance.pick(&["a", "a", "b", "c"]);
     let (name, other) = (name(), name());
     let (start, len) =
         (*chance.pick(&[0, 0, 100, 4096, 5000, 8192]), *chance.pick(&[50, 50, 4096, 6000]));
     let (bytes, extends) = (start..start + len, chance.chance(500_000));
     let step = match chance.below(22) {
-        0..=2 => Step::Write(bytes, letter),
-        3..=6 => Step::Append(len, letter),
-        7 => Step::WriteAndSync(bytes, letter),
-        8 => Step::Rewrite(len, letter),
-        9..=10 => Step::Truncate(start),
-        11 => Step::Allocate(
+        0..=2 => FileStep::Write(bytes, letter),
+        3..=6 => FileStep::Append(len, letter),
+        7 => FileStep::WriteAndSync(bytes, letter),
+        8 => FileStep::Rewrite(len, letter),
+        9..=10 => FileStep::Truncate(start),
+        11 => FileStep::Allocate(
             bytes,
             Allocation { reserves: true, zeroes: chance.chance(300_000), extends },
         ),
-        12 => Step::Allocate(bytes, Allocation { reserves: false, zeroes: true, extends: false }),
-        13..=14 => Step::Sync(SyncKind::Data),
-        15..=16 => Step::Sync(SyncKind::Full),
-        17 => Step::SyncDirectory,
-        18 => Step::StartWriteBack,
-        19..=20 => Step::RenameTo(other),
-        _ => Step::Remove,
+        12 => {
+            FileStep::Allocate(bytes, Allocation { reserves: false, zeroes: true, extends: false })
+        }
+        13..=14 => FileStep::Sync(SyncKind::Data),
+        15..=16 => FileStep::Sync(SyncKind::Full),
+        17 => FileStep::SyncDirectory,
+        18 => FileStep::StartWriteBack,
+        19..=20 => FileStep::RenameTo(other),
+        _ => FileStep::Remove,
     };
     (name, step)
 }
@@ -172,7 +176,7 @@ fn check_bursts(folder: &Path, kind: FileSystem, seed: u64) -> Result<(), String
     let mut steps = String::new();
     for letters in Vec::from_iter(b'a'..b'a' + STEPS).chunks(3) {
         let drawn = letters.iter().map(|letter| draw_step(&mut chance, *letter));
-        let burst = Vec::from_iter(drawn.chain([("a", Step::SyncDirectory)]));
+        let burst = Vec::from_iter(drawn.chain([("a", FileStep::SyncDirectory)]));
         burst.iter().for_each(|(name, step)| real.take_at_once(name, step).unwrap());
         burst.iter().for_each(|(name, step)| model.take_at_once(name, step).unwrap());
         steps += &format!("  {burst:?}\n");
@@ -195,21 +199,25 @@ fn shown(state: &State) -> String {
 }
 
 /// Ways to save the file `a`, which exists. `Append(0, _)` only creates a file.
-fn usual_saves() -> Vec<Vec<(&'static str, Step)>> {
-    let new = || Step::Append(9, b'n');
+fn usual_saves() -> Vec<Vec<(&'static str, FileStep)>> {
+    let new = || FileStep::Append(9, b'n');
     vec![
-        vec![("a", Step::Rewrite(9, b'n')), ("b", new())],
+        vec![("a", FileStep::Rewrite(9, b'n')), ("b", new())],
         vec![("a", new()), ("b", new())],
-        vec![("b", new()), ("b", Step::RenameTo("a"))],
-        vec![("b", new()), ("b", Step::Sync(SyncKind::Full)), ("b", Step::RenameTo("a"))],
-        vec![("b", new()), ("a", Step::Remove), ("b", Step::RenameTo("a"))],
-        vec![("a", Step::RenameTo("b")), ("a", new()), ("b", Step::Remove)],
-        vec![("b", Step::Append(0, b'n')), ("b", Step::Fill(9, b'n')), ("a", Step::Remove)],
+        vec![("b", new()), ("b", FileStep::RenameTo("a"))],
+        vec![("b", new()), ("b", FileStep::Sync(SyncKind::Full)), ("b", FileStep::RenameTo("a"))],
+        vec![("b", new()), ("a", FileStep::Remove), ("b", FileStep::RenameTo("a"))],
+        vec![("a", FileStep::RenameTo("b")), ("a", new()), ("b", FileStep::Remove)],
+        vec![
+            ("b", FileStep::Append(0, b'n')),
+            ("b", FileStep::Fill(9, b'n')),
+            ("a", FileStep::Remove),
+        ],
     ]
 }
 
-fn check_save(folder: &Path, kind: FileSystem, steps: &[(&str, Step)]) -> std::io::Result<()> {
-    let old = [("a", Step::Append(4096, b'o')), ("a", Step::Sync(SyncKind::Full))];
+fn check_save(folder: &Path, kind: FileSystem, steps: &[(&str, FileStep)]) -> std::io::Result<()> {
+    let old = [("a", FileStep::Append(4096, b'o')), ("a", FileStep::Sync(SyncKind::Full))];
     let steps = [&old[..], steps].concat();
     let mut model = Machine::on_host(kind, DATA_DIRECTORY.as_ref());
     model.take_all(&steps);
@@ -231,9 +239,9 @@ fn check_save(folder: &Path, kind: FileSystem, steps: &[(&str, Step)]) -> std::i
 
 /// Whether the write-back of `b` has overtaken the earlier one of `a`. A disk may do that, but a loop
 /// device does not.
-fn needs_reordering(steps: &[(&str, Step)], state: &State) -> bool {
+fn needs_reordering(steps: &[(&str, FileStep)], state: &State) -> bool {
     let has_data = |name| state.get(name).is_some_and(|bytes| bytes.iter().any(|it| *it != 0));
-    let is_rewritten = steps.iter().any(|step| matches!(step, ("a", Step::Rewrite(..))));
+    let is_rewritten = steps.iter().any(|step| matches!(step, ("a", FileStep::Rewrite(..))));
     is_rewritten && has_data("b") && !has_data("a")
 }
 
@@ -242,16 +250,16 @@ fn needs_reordering(steps: &[(&str, Step)], state: &State) -> bool {
 fn forced_states(
     folder: &Path,
     kind: FileSystem,
-    steps: &[(&str, Step)],
+    steps: &[(&str, FileStep)],
     written: u32,
 ) -> std::io::Result<Vec<State>> {
     let real = Mounted::copy_of(&folder.join("empty"), &folder.join("used"), kind);
     let mut states = Vec::new();
     for (index, (name, step)) in steps.iter().enumerate() {
-        if let Step::Sync(_) = step {
+        if let FileStep::Sync(_) = step {
             states.clear();
         }
-        if let Step::Rewrite(count, letter) = *step {
+        if let FileStep::Rewrite(count, letter) = *step {
             let file = File::create(real.0.join(name))?;
             states.push(committed_state(&real, folder, kind)?);
             file.write_all_at(&vec![letter; count as usize], 0)?;
@@ -259,7 +267,7 @@ fn forced_states(
             real.take(name, step)?;
         }
         if written >> index & 1 == 1 && real.0.join(name).exists() {
-            real.take(name, &Step::Sync(SyncKind::Data))?;
+            real.take(name, &FileStep::Sync(SyncKind::Data))?;
         }
         states.push(committed_state(&real, folder, kind)?);
     }
@@ -270,13 +278,13 @@ fn forced_states(
 fn raced_states(
     folder: &Path,
     kind: FileSystem,
-    old: &[(&str, Step)],
-    steps: &[(&str, Step)],
+    old: &[(&str, FileStep)],
+    steps: &[(&str, FileStep)],
 ) -> std::io::Result<Vec<State>> {
     let mut prefixes = Vec::from_iter((1..=steps.len()).map(|count| steps[..count].to_vec()));
     // A commit may also fall into a rename, which first begins the write-back.
-    if let [(name, _), (_, Step::RenameTo("a"))] = steps {
-        prefixes.push(vec![steps[0].clone(), (name, Step::StartWriteBack)]);
+    if let [(name, _), (_, FileStep::RenameTo("a"))] = steps {
+        prefixes.push(vec![steps[0].clone(), (name, FileStep::StartWriteBack)]);
     }
     let mut states = Vec::new();
     for prefix in prefixes {
@@ -291,8 +299,8 @@ fn raced_states(
 
 /// Another program's sync commits the journal.
 fn committed_state(real: &Mounted, folder: &Path, kind: FileSystem) -> std::io::Result<State> {
-    real.take("other", &Step::Append(4096, b'x'))?;
-    real.take("other", &Step::Sync(SyncKind::Full))?;
+    real.take("other", &FileStep::Append(4096, b'x'))?;
+    real.take("other", &FileStep::Sync(SyncKind::Full))?;
     let mut state = Mounted::copy_of(&folder.join("used"), &folder.join("copy"), kind).state();
     state.remove("other");
     Ok(state)

@@ -6,7 +6,7 @@ use quorate_world::{Nanos, NodeId};
 
 use super::{Address, Envelope, Family, Network, PIPE_BYTES, PassedFile, Protocol, State};
 use crate::kernel::ids::FileId;
-use crate::kernel::world::{Event, World};
+use crate::kernel::world::{KernelEvent, World};
 
 const CLIENT: NodeId = NodeId(0);
 const SERVER: NodeId = NodeId(1);
@@ -31,7 +31,7 @@ impl Test {
     fn pass(&mut self, seconds: u64) {
         let end = self.world.now + Nanos::from_secs(seconds);
         while self.world.events.next_time().is_some_and(|next| next <= end)
-            && let Some(Event::Network(event)) = self.world.next_event()
+            && let Some(KernelEvent::Network(event)) = self.world.next_event()
         {
             self.net.handle(&mut self.world, event);
         }
@@ -108,7 +108,7 @@ fn a_socket_asks_again_if_a_reset_has_taken_the_answer_to_its_request() {
     let client = test.socket(CLIENT, Protocol::Tcp, IPV4);
     assert_eq!(test.connect(client, IPV4), Err(Errno::EINPROGRESS));
     while test.net[client].peer.is_none()
-        && let Some(Event::Network(event)) = test.world.next_event()
+        && let Some(KernelEvent::Network(event)) = test.world.next_event()
     {
         test.net.handle(&mut test.world, event);
     }

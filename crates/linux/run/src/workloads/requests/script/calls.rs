@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_engine::WorldTime;
 
-use super::{Errand, Script, Stage, Step, Stop};
+use super::{Errand, Script, ScriptStep, Stage, Stop};
 use crate::workloads::requests::Request;
 use crate::workloads::requests::document::{Fields, parse_sent};
 use crate::workloads::requests::http::{Answer, Call, excerpt};
@@ -244,7 +244,7 @@ impl Script {
         match self.stage {
             Stage::Faults => {
                 self.needs_login |= is_refused || is_login;
-                self.lanes[lane].steps.retain(|step| matches!(step, Step::Draw));
+                self.lanes[lane].steps.retain(|step| matches!(step, ScriptStep::Draw));
             }
             Stage::Trials => {
                 let is_final = is_refused || matches!(result, Err(it) if it.is_final);
@@ -256,7 +256,7 @@ impl Script {
                         self.unused.reads.insert(*read);
                     }
                     (Some(pause), _) => {
-                        self.do_first(lane, [Step::Wait(pause), Step::Send(errand)])
+                        self.do_first(lane, [ScriptStep::Wait(pause), ScriptStep::Send(errand)])
                     }
                     (None, _) => {
                         let what = format!("{outcome}, without any fault");
@@ -274,7 +274,10 @@ impl Script {
                 let login = if is_refused { self.steps_of_login() } else { Vec::new() };
                 self.do_first(
                     lane,
-                    [Step::Wait(pause)].into_iter().chain(login).chain([Step::Send(errand)]),
+                    [ScriptStep::Wait(pause)]
+                        .into_iter()
+                        .chain(login)
+                        .chain([ScriptStep::Send(errand)]),
                 );
             }
         }

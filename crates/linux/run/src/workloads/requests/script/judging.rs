@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_engine::WorldTime;
 
-use super::{Errand, FIRST_RETRY, Scope, Script, Step, Stop};
+use super::{Errand, FIRST_RETRY, Scope, Script, ScriptStep, Stop};
 use crate::workloads::requests::check::Check;
 use crate::workloads::requests::ledger::State;
 use crate::workloads::requests::mismatch::Wording;
@@ -109,8 +109,8 @@ impl Script {
         if let Some(pause) = self.next_pause(now) {
             // A page may hide its entries from a session that is lost, and not refuse it.
             let login = if pause == FIRST_RETRY * 4 { self.steps_of_login() } else { Vec::new() };
-            let steps = [Step::Wait(pause)].into_iter().chain(login);
-            self.do_first(0, steps.chain([Step::Look(Scope::All), Step::Judge]));
+            let steps = [ScriptStep::Wait(pause)].into_iter().chain(login);
+            self.do_first(0, steps.chain([ScriptStep::Look(Scope::All), ScriptStep::Judge]));
             return Ok(());
         }
         let full =

@@ -72,7 +72,7 @@ enum Stage {
 }
 
 #[derive(Clone, Debug)]
-enum Step {
+enum ScriptStep {
     Send(Errand),
     Wait(Nanos),
     /// Begins a round of reads.
@@ -127,7 +127,7 @@ enum Scope {
 
 #[derive(Clone, Debug, Default)]
 struct Lane {
-    steps: VecDeque<Step>,
+    steps: VecDeque<ScriptStep>,
     sent: Option<Sent>,
     /// Those of its present round.
     pages: Vec<Page>,
@@ -185,28 +185,31 @@ impl Script {
         script
     }
 
-    fn steps_of_trials(&self) -> Vec<Step> {
+    fn steps_of_trials(&self) -> Vec<ScriptStep> {
         let requests = &self.requests;
-        let look = || Step::Look(Scope::None);
+        let look = || ScriptStep::Look(Scope::None);
         let mut steps = self.steps_of_login();
-        steps.extend([look(), Step::NoteStart]);
+        steps.extend([look(), ScriptStep::NoteStart]);
         for write in 0..requests.write.len() {
-            steps.extend(vec![Step::Send(Errand::Write(write)); trials::count(requests, write)]);
-            steps.extend([Step::Wait(requests.wait), look(), Step::NoteWrite(write)]);
+            steps.extend(vec![
+                ScriptStep::Send(Errand::Write(write));
+                trials::count(requests, write)
+            ]);
+            steps.extend([ScriptStep::Wait(requests.wait), look(), ScriptStep::NoteWrite(write)]);
         }
         for change in 0..requests.changes().count() {
-            steps.extend([Step::TryChange(change), Step::Wait(PAUSE_AFTER_CHANGE)]);
-            steps.extend([look(), Step::NoteChange(change)]);
+            steps.extend([ScriptStep::TryChange(change), ScriptStep::Wait(PAUSE_AFTER_CHANGE)]);
+            steps.extend([look(), ScriptStep::NoteChange(change)]);
         }
-        steps.extend(self.writes().map(|write| Step::Send(Errand::Write(write))));
-        steps.extend([Step::Wait(requests.wait), Step::AddAbsentItems]);
-        steps.extend([Step::Look(Scope::All), Step::Conclude]);
+        steps.extend(self.writes().map(|write| ScriptStep::Send(Errand::Write(write))));
+        steps.extend([ScriptStep::Wait(requests.wait), ScriptStep::AddAbsentItems]);
+        steps.extend([ScriptStep::Look(Scope::All), ScriptStep::Conclude]);
         steps
     }
 
-    fn steps_of_login(&self) -> Vec<Step> {
-        let requests = (0..self.requests.login.len()).map(|it| Step::Send(Errand::Login(it)));
-        requests.chain([Step::EndLogin]).collect()
+    fn steps_of_login(&self) -> Vec<ScriptStep> {
+        let requests = (0..self.requests.login.len()).map(|it| ScriptStep::Send(Errand::Login(it)));
+        requests.chain([ScriptStep::EndLogin]).collect()
     }
 
     fn writes(&self) -> impl Iterator<Item = usize> {
@@ -219,10 +222,10 @@ impl Script {
         self.lanes.resize_with(count.max(self.lanes.len()), Lane::default);
         let mut resting = Vec::new();
         for (number, lane) in self.lanes.iter_mut().enumerate() {
-            let works = matches!(lane.steps.back(), Some(Step::Draw));
+            let works = matches!(lane.steps.back(), Some(ScriptStep::Draw));
             if number < count && !works {
                 resting.extend((lane.steps.is_empty() && lane.sent.is_none()).then_some(number));
-                lane.steps.push_back(Step::Draw);
+                lane.steps.push_back(ScriptStep::Draw);
             } else if number >= count && works {
                 lane.steps.pop_back();
             }
@@ -240,9 +243,9 @@ impl Script {
         self.stage = Stage::Check;
         self.timeout = timeout;
         self.retry = Some((now, FIRST_RETRY));
-        let mut steps = VecDeque::from([Step::Look(Scope::None), Step::NoteLengths]);
-        steps.extend(self.writes().map(|write| Step::Send(Errand::Write(write))));
-        steps.extend([Step::Look(Scope::All), Step::Judge]);
+        let mut steps = VecDeque::from([ScriptStep::Look(Scope::None), ScriptStep::NoteLengths]);
+        steps.extend(self.writes().map(|write| ScriptStep::Send(Errand::Write(write))));
+        steps.extend([ScriptStep::Look(Scope::All), ScriptStep::Judge]);
         self.lanes[0] = Lane { steps, ..Lane::default() };
     }
 
@@ -255,40 +258,42 @@ impl Script {
     ) -> Result<Action, Stop> {
         while let Some(step) = self.lanes[lane].steps.pop_front() {
             match step {
-                Step::Send(errand) => match self.send(lane, errand, now)? {
+                ScriptStep::Send(errand) => match self.send(lane, errand, now)? {
                     Some(call) => return Ok(Action::Send(call)),
                     None => continue,
                 },
-                Step::Wait(time) => return Ok(Action::Wait(time)),
-                Step::Draw if self.items.len() >= MAX_ITEMS => {}
-                Step::Draw => {
+                ScriptStep::Wait(time) => return Ok(Action::Wait(time)),
+                ScriptStep::Draw if self.items.len() >= MAX_ITEMS => {}
+                ScriptStep::Draw => {
                     let steps = self.draw(chance);
-                    self.lanes[lane].steps.extend(steps.into_iter().chain([Step::Draw]));
+                    self.lanes[lane].steps.extend(steps.into_iter().chain([ScriptStep::Draw]));
                     return Ok(Action::Think);
                 }
-                Step::Look(scope) => self.look(lane, scope),
-                Step::LookAtItems(scope) => self.look_at_items(lane, scope),
-                Step::EndLogin => {
+                ScriptStep::Look(scope) => self.look(lane, scope),
+                ScriptStep::LookAtItems(scope) => self.look_at_items(lane, scope),
+                ScriptStep::EndLogin => {
                     self.session.renew(self.lanes[lane].login.take().unwrap_or_default());
                 }
-                Step::ChangeIfWhole { item, change } => self.change_if_whole(lane, item, change),
-                Step::Conclude => self.conclude()?,
-                Step::Judge => self.judge(now)?,
-                Step::NoteLengths => self.note_lengths(),
+                ScriptStep::ChangeIfWhole { item, change } => {
+                    self.change_if_whole(lane, item, change)
+                }
+                ScriptStep::Conclude => self.conclude()?,
+                ScriptStep::Judge => self.judge(now)?,
+                ScriptStep::NoteLengths => self.note_lengths(),
                 of_trials => self.take_step_of_trials(&of_trials, now),
             }
         }
         Ok(Action::Rest)
     }
 
-    fn take_step_of_trials(&mut self, step: &Step, now: WorldTime) {
+    fn take_step_of_trials(&mut self, step: &ScriptStep, now: WorldTime) {
         let pages = std::mem::take(&mut self.lanes[0].pages);
         let lessons = Arc::make_mut(&mut self.lessons);
         let write_of = |change: usize| self.requests.write_of(self.requests.change(change));
         match *step {
-            Step::NoteStart => lessons.note_start(pages),
-            Step::NoteWrite(write) => lessons.note_write(write, &mut self.items, pages),
-            Step::NoteChange(change) => {
+            ScriptStep::NoteStart => lessons.note_start(pages),
+            ScriptStep::NoteWrite(write) => lessons.note_write(write, &mut self.items, pages),
+            ScriptStep::NoteChange(change) => {
                 lessons.note_numbers(
                     write_of(change),
                     State::Changed(change),
@@ -296,12 +301,15 @@ impl Script {
                     pages,
                 );
             }
-            Step::TryChange(change) => {
+            ScriptStep::TryChange(change) => {
                 let items = self.unchanged_items(write_of(change));
                 let items = items.into_iter().take(TRIALS_OF_CHANGE);
-                self.do_first(0, items.map(|item| Step::Send(Errand::Change { item, change })));
+                self.do_first(
+                    0,
+                    items.map(|item| ScriptStep::Send(Errand::Change { item, change })),
+                );
             }
-            Step::AddAbsentItems => {
+            ScriptStep::AddAbsentItems => {
                 for write in 0..self.requests.write.len() {
                     let model = self.unchanged_items(write).first().map(|it| &self.items[*it]);
                     let absent = model.map(|it| trials::absent_item(it, now));
@@ -312,7 +320,7 @@ impl Script {
         }
     }
 
-    fn do_first(&mut self, lane: usize, steps: impl IntoIterator<Item = Step>) {
+    fn do_first(&mut self, lane: usize, steps: impl IntoIterator<Item = ScriptStep>) {
         let rest = std::mem::take(&mut self.lanes[lane].steps);
         self.lanes[lane].steps = steps.into_iter().chain(rest).collect();
     }
@@ -328,7 +336,7 @@ impl Script {
         free.map(|(number, _)| number).collect()
     }
 
-    fn draw(&mut self, chance: &mut Stream) -> Vec<Step> {
+    fn draw(&mut self, chance: &mut Stream) -> Vec<ScriptStep> {
         if std::mem::take(&mut self.needs_login) {
             return self.steps_of_login();
         }
@@ -340,11 +348,11 @@ impl Script {
         if !changes.is_empty() && !recent.is_empty() && chance.below(CHANGE_ONE_IN) == 0 {
             let item = *chance.pick(recent);
             let change = *chance.pick(&changes);
-            vec![Step::Look(Scope::One(item)), Step::ChangeIfWhole { item, change }]
+            vec![ScriptStep::Look(Scope::One(item)), ScriptStep::ChangeIfWhole { item, change }]
         } else if chance.below(READ_ONE_IN) == 0 {
-            vec![Step::Look(Scope::None)]
+            vec![ScriptStep::Look(Scope::None)]
         } else {
-            vec![Step::Send(Errand::Write(write))]
+            vec![ScriptStep::Send(Errand::Write(write))]
         }
     }
 
@@ -356,7 +364,7 @@ impl Script {
         if own.change.is_none() && check.states_of(item).is_ok() {
             // After the change, no word may lead to the id any more.
             self.items[item].id = self.lessons.footprints[own.write].id_of(item, own, &seen);
-            self.do_first(lane, [Step::Send(Errand::Change { item, change })]);
+            self.do_first(lane, [ScriptStep::Send(Errand::Change { item, change })]);
         }
     }
 

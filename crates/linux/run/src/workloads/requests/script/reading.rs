@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::calls::{Sent, is_transient};
-use super::{Errand, Scope, Script, Stage, Step};
+use super::{Errand, Scope, Script, ScriptStep, Stage};
 use crate::workloads::requests::Request;
 use crate::workloads::requests::document::{has_new_entries, parse, parse_list};
 use crate::workloads::requests::http::Answer;
@@ -38,9 +38,10 @@ impl Script {
     pub(super) fn look(&mut self, lane: usize, scope: Scope) {
         self.lanes[lane].pages.clear();
         let lists = self.reads().filter(|(_, it)| self.names_of_item(it).is_empty());
-        let lists =
-            Vec::from_iter(lists.map(|(read, _)| Step::Send(Errand::List { read, link: None })));
-        self.do_first(lane, lists.into_iter().chain([Step::LookAtItems(scope)]));
+        let lists = Vec::from_iter(
+            lists.map(|(read, _)| ScriptStep::Send(Errand::List { read, link: None })),
+        );
+        self.do_first(lane, lists.into_iter().chain([ScriptStep::LookAtItems(scope)]));
     }
 
     pub(super) fn look_at_items(&mut self, lane: usize, scope: Scope) {
@@ -65,7 +66,7 @@ impl Script {
                 // The id of another kind of write would lead to somebody else's record.
                 let has_only_words = names.iter().all(|it| placeholders::word(it, 0).is_some());
                 if has_only_words || self.requests.write_of(request) == item.write {
-                    steps.push(Step::Send(Errand::Item {
+                    steps.push(ScriptStep::Send(Errand::Item {
                         read: *read,
                         item: number,
                         id: id.clone(),
@@ -106,7 +107,7 @@ impl Script {
             let may_have_more = pages.iter().filter(|it| it.read == read).count() < MAX_PAGES;
             if is_new && (is_paged || link.is_some()) && may_have_more {
                 let next = Errand::List { read, link: link.filter(|_| !is_paged) };
-                self.do_first(lane, [Step::Send(next)]);
+                self.do_first(lane, [ScriptStep::Send(next)]);
             }
         }
         let page =

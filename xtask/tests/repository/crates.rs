@@ -14,7 +14,7 @@ fn packages() -> Vec<Package> {
 fn the_map_has_each_crate() {
     let map = fs::read_to_string(repository().join("crates/README.md")).expect("the map is there");
     assert_eq!(missing_from(&map), [""; 0], "crates/README.md lacks these");
-    assert_eq!(missing_from(&map.replace("`sim/drills/wal`", "")), ["sim/drills/wal"]);
+    assert_eq!(missing_from(&map.replace("`drills/wal`", "")), ["sim/drills/wal"]);
 }
 
 fn missing_from(map: &str) -> Vec<String> {
@@ -22,7 +22,14 @@ fn missing_from(map: &str) -> Vec<String> {
     let paths = packages().into_iter().filter_map(|package| {
         Some(package.manifest_path.parent()?.strip_prefix(&top).ok()?.to_string())
     });
-    paths.filter(|path| !map.contains(&format!("`{path}`"))).collect()
+    paths.filter(|path| !is_on(map, path)).collect()
+}
+
+/// Each folder of `crates` has a row, which names the crates within it.
+fn is_on(map: &str, path: &str) -> bool {
+    let (folder, within) = path.split_once('/').unwrap_or((path, path));
+    let mut rows = map.lines().map(|line| line.trim_start_matches(['|', ' ', '*']));
+    rows.any(|row| row.starts_with(&format!("`{folder}`")) && row.contains(&format!("`{within}`")))
 }
 
 /// Cargo would silently leave out the first test of a crate that says `test = false`.

@@ -15,6 +15,35 @@
 //! | `report` | names the mistake, and shows the operations around the fault |
 //! | `findings` | what a run tells its sweep |
 //! | `check` | decides whether the user's data is harmed |
+//!
+//! # The way of a crash sweep
+//! Like a test, the command has the caller's folder, variables and day
+//! (`crates/linux/run/src/front_ends/caller`). But the host's files lie on its faulty disk.
+//!
+//! 1. `baseline.rs` runs the command without a fault, while the kernel logs its file operations
+//!    (`crates/linux/kernel/src/fault_points.rs`). The baseline follows from any plan of the sweep,
+//!    and each process makes its own. So a repro file holds none of the user's data, and a replay
+//!    judges a fixed program by what that does now.
+//! 2. `sampling.rs` chooses the **points**: a few operations of each shape. Many files that the run
+//!    treats alike have one shape, so the number of points does not grow with them.
+//! 3. `pairing.rs` gives each point the faults that can matter there. A second run lists the states
+//!    that a power loss can leave at the points, and each state is tried once. The last point lies
+//!    after the command's end. A trigger's `onset` keeps the kernel from drawing how a full disk or
+//!    a failed sync turns out. `examination.rs` then gives the user's check or reader its control
+//!    (`check/control.rs`), and notes what no run can judge.
+//! 4. Seed n is the n-th **pair**, and its plan is the baseline's with one trigger. So a sweep is
+//!    an ordinary campaign without a search. Pairs come in the order of time, and each job keeps
+//!    one checkpoint, which it moves from point to point.
+//! 5. `lifecycle.rs` waits until the disturbed command has ended or hangs, heals the disk, and
+//!    drives the `check`. That may ask for a further command, the **recovery**, which a second
+//!    trigger can interrupt. The default check runs the command again on each state that is neither
+//!    the old nor the new one, unless a kill or a nearby Ctrl-C of the sweep leaves the same
+//!    (`repeated_states.rs`).
+//! 6. `report` turns the check's finding into a failure, whose signature is the mistake and not the
+//!    point. Without a failure, `crates/cli/src/commands/crash_command/conclusion/pass.rs` says
+//!    what the pass rests on.
+//! 7. If a replay no longer fails, its point may only have moved. So its variants are a new sweep
+//!    with the stored fault.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

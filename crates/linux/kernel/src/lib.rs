@@ -36,7 +36,7 @@
 //! Those from `host_check` on exist on every platform, so that a stored run can be read anywhere. The others need
 //! Linux on x86-64.
 #![doc(hidden)]
-#![allow(missing_docs, reason = "its items are public only for `quorate-run`")]
+#![allow(missing_docs, reason = "its items are public only for the crates beside it")]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

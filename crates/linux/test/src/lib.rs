@@ -4,6 +4,28 @@
 //! is a [`Target`], and a subject of the campaign. Its `planner` searches the orders of threads
 //! (`interleaving`), and its `lifecycle` judges a run by the exit code and by each attempt of a test.
 //! For `--changed` and `--failed`, `selection` first gives each target its `focus`.
+//!
+//! # The way of a test command
+//! 1. `runners` lets the runner build natively, and notes which programs it would start.
+//!    `runners/wrappers` finds it below make, tox and the like. Each program becomes a cluster of
+//!    one machine without faults, and `survey.rs` finds those that share a path or a port. For
+//!    `--changed` and `--failed`, `selection` first chooses among the tests that each program
+//!    lists.
+//! 2. A few runs log which places touch shared memory (`interleaving`). Each plan then gets rules
+//!    that stall threads there. A place is an instruction, a system call, a reading of a clock, or
+//!    a line that `hooks` reports (`crates/linux/kernel/src/places.rs`). `turns.rs` says which
+//!    tests each fork has.
+//! 3. `variations` has a file for each choice, which draws, resets and explains it. `frameworks`
+//!    has the adapters that order tests, and report each attempt.
+//! 4. The run ends with its command (`lifecycle`). It fails by the exit code, or by any failed
+//!    attempt of a test. `test_output` reads names and messages from what it printed. What fails no
+//!    test, such as a thread's exception, goes to the findings, from which
+//!    `crates/cli/src/commands/test_command/caveats.rs` makes warnings.
+//! 5. Shrinking leaves the fewest tests, choices and stalls, and one more run logs what other
+//!    threads did during the stalls. `causes` confirms each choice by experiment, and
+//!    `diagnosis.rs` measures the rate.
+//! 6. For `--verify`, `verification.rs` aims the runs of a new build at the stored cause.
+//!    `renaming.rs` finds a test's new name, and `delay.rs` its margin.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

@@ -4,6 +4,8 @@
 //! Argon2id, written in the PHC string format (`$argon2id$v=19$m=19456,t=2,p=1$salt$hash`), so that
 //! each hash names its own parameters. No random numbers are drawn here: the caller passes the
 //! salt.
+//!
+//! This is the drivers' work because it is slow, and needs randomness.
 
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use base64::Engine as _;

@@ -1,6 +1,10 @@
 //! Which configuration is in force: the latest one in the log, committed or not, else the
 //! snapshot's (§6). A configuration takes effect when its entry is appended, and is rolled back
 //! when that entry is truncated.
+//!
+//! A group begins with an entry that all its founders write, so the log alone says who the members
+//! were at any index. An entry holds the change of the group and not the new group, as in etcd's
+//! format.
 
 use crate::configuration::{ChangeError, Configuration, MembershipChange};
 use crate::newtypes::LogIndex;

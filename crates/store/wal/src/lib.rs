@@ -5,6 +5,8 @@
 //! crash. Never writes by itself once a log is open: it hands [operations](disk::DiskOp) to its
 //! driver, which decides when they are carried out.
 //!
+//! Only sealed batches count, since nothing but the seal covers a record's type.
+//!
 //! | modules | contents |
 //! | --- | --- |
 //! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |

@@ -2,6 +2,9 @@
 //!
 //! A step applies entries until its budget is spent. An entry that deletes more keys than fit a
 //! step becomes a long write of the store, and counts as applied once that has ended.
+//!
+//! A member applies only what is on its own disk, and answers with its durable term. So it never
+//! shows a state that it could forget.
 
 use quorate_mvcc::{Budget, Damage, Deleted, Deletion, Failure, LeaseGrantRequest};
 use quorate_raft::{EntryRange, LogIndex, NodeId};

@@ -1,4 +1,7 @@
 //! Acquires a lock or a leadership: etcd's Lock and Campaign.
+//!
+//! A client that has waited reads the keys again, so that no lock depends on an event that a watch
+//! missed.
 
 use bytes::Bytes;
 use quorate_mvcc::{

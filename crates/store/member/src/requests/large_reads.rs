@@ -3,6 +3,9 @@
 //!
 //! The member gathers their keys and replies once, unless its driver
 //! [takes a scan over](crate::Member::take_scan) to send the keys as they come.
+//!
+//! Heartbeats pass between the steps. A scan that is taken over goes at its client's pace, so a
+//! slow client needs no buffer.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -4,6 +4,9 @@
 //! member checks the write when it applies the entry, so all decide alike. A read is checked
 //! against the state that it reads. Only requests that take effect without being applied are
 //! checked earlier: membership changes, leadership transfers and lease renewals.
+//!
+//! A transaction needs permission for both branches, since a refusal would otherwise reveal the
+//! compared keys.
 
 use quorate_auth::{Access, Error, Identity, Request as AuthRequest, Response, Tokens};
 use quorate_mvcc::{

@@ -12,6 +12,8 @@
 //! delays no other client. Watchers also wait while the credit is reserved for another one
 //! (`flow_control`).
 //!
+//! Without a queue there is also no seam between old and new events, where etcd lost some.
+//!
 //! ```text
 //!   created ──▶ synced ◀────────── the end of the log ─────────┐
 //!      │           │ the store was replaced                    │

@@ -15,6 +15,12 @@
 //! A leader whose term is behind learns the later term from the answers to its messages, and steps
 //! down. Otherwise a member with a later term, which PreVote keeps from standing, could never take
 //! part again.
+//!
+//! PreVote and CheckQuorum are always on: no group should run without them, and each switch doubles
+//! what has to be tested. The election timeout and its jitter are two timers, since read leases
+//! rely on the exact one. A member that has lost entries votes only for a log that has them, since
+//! a quorum may depend on them. It does vote for such a log, so that two such members do not block
+//! an intact third.
 
 use crate::configuration::Configuration;
 use crate::events_effects_messages::{AppendOutcome, Body, EntryMeta, TimerKind};

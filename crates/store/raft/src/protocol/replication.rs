@@ -1,4 +1,7 @@
 //! Log replication and commitment (§5.3, §5.4.2).
+//!
+//! A leader announces a commit by a message that needs no answer. That saves a quarter of a quiet
+//! group's messages.
 
 use crate::configuration::MembershipChange;
 use crate::events_effects_messages::{AppendOutcome, Body, DropReason, EntryMeta, TimerKind};

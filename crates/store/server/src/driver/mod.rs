@@ -7,6 +7,10 @@
 //! It works in short turns. Due timers come first, then messages of peers and the disk, then
 //! requests. Long work continues whenever none of these waits, and gets about half of the time
 //! under full load.
+//!
+//! It holds back no write and no message, since no simulation would run such a policy. Waiting for
+//! a group speeds up a few busy clients by a third, but more than doubles the time of a lone write
+//! after a burst. Merging appends without a wait gains at most a fifth.
 
 mod compaction_waiters;
 pub(crate) mod disk_reads;

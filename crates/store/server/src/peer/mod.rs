@@ -2,6 +2,9 @@
 //!
 //! This module owns the connections and their frames. It may lose messages, as consensus expects of
 //! a network, and never changes one.
+//!
+//! A connection moves to the member's thread once the peer has greeted. Waking another thread costs
+//! more than a message, but strangers must not delay heartbeats.
 
 mod admission;
 mod join;

@@ -5,6 +5,8 @@
 //! flight at a time. What is queued meanwhile forms its next one, so the disk's speed decides how
 //! much one sync carries (group commit).
 //!
+//! The log has a queue to itself, since a removal or the sync of a segment can take seconds.
+//!
 //! | this | waits until this is durable | or a loss of power could |
 //! | --- | --- | --- |
 //! | the record of a snapshot | its file, and the store's | leave a log that starts from nothing |

@@ -128,6 +128,7 @@ impl Member {
                 let (_, configuration) = self.core.consensus.raft.membership().at(index);
                 self.core.state.applied = index;
                 self.core.state.cluster.members.follow(configuration, context.joining);
+                self.core.state.past.note_change();
                 self.answer_change(context.waiting);
                 continue;
             }

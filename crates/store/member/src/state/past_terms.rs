@@ -35,6 +35,9 @@ struct Span {
     last: u64,
     #[prost(message, optional, tag = "4")]
     first_request: Option<Sample>,
+    /// A leader begins with an empty entry, and `--force-new-cluster` with a change of the group.
+    #[prost(bool, tag = "5")]
+    is_forced: bool,
 }
 
 impl PastTerms {
@@ -47,7 +50,7 @@ impl PastTerms {
     pub(crate) fn note_entry(&mut self, Term(term): Term, LogIndex(index): LogIndex) {
         match self.spans.last_mut() {
             Some(span) if span.term == term => span.last = index,
-            _ => self.spans.push(Span { term, first: index, last: index, first_request: None }),
+            _ => self.spans.push(Span { term, first: index, last: index, ..Span::default() }),
         }
         if self.spans.len() > MAX_TERMS {
             self.spans.remove(0);
@@ -60,6 +63,18 @@ impl PastTerms {
             let entry = EntryId::new((Term(span.term), LogIndex(span.last)));
             span.first_request.get_or_insert(Sample { entry, request: request.0 });
         }
+    }
+
+    /// The entry that was noted last changes the group. The first of all founds the cluster.
+    pub(crate) fn note_change(&mut self) {
+        if let Some(span) = self.spans.last_mut() {
+            span.is_forced |= span.last == span.first && span.first > 1;
+        }
+    }
+
+    /// Whether an operator has chosen this history over that of other members.
+    pub(crate) fn is_forced(&self) -> bool {
+        self.spans.iter().any(|span| span.is_forced)
     }
 
     pub(crate) fn term(&self, LogIndex(index): LogIndex) -> Option<Term> {

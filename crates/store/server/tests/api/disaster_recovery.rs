@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use quorate_backup::Backup;
 use quorate_member::HaltReason;
-use quorate_proto::etcdserverpb::{MemberListRequest, SnapshotRequest, StatusRequest};
+use quorate_proto::etcdserverpb::{
+    MemberListRequest, MemberRemoveRequest, SnapshotRequest, StatusRequest,
+};
 use quorate_server::client::{self, ClusterClient, MaintenanceClient};
 use quorate_server::{InitialState, Options, RunError, Settings};
 use tempfile::TempDir;
@@ -268,4 +270,45 @@ async fn a_member_stops_if_old_copies_refuse_it_as_a_stranger() {
     for server in servers {
         server.stop().await;
     }
+}
+
+#[tokio::test]
+async fn a_forced_member_is_not_stopped_by_members_that_it_never_knew() {
+    let folder = TempDir::new().expect("a folder");
+    let urls = free_urls(4);
+    let founders = at(folder.path(), urls[..2].to_vec());
+    for server in start_ready(&founders).await {
+        server.stop().await;
+    }
+    let survivor = Options { data_dir: folder.path().join("survivor"), ..founders[0].clone() };
+    copy_folder(&founders[0].data_dir, &survivor.data_dir);
+    let mut servers = start_ready(&founders).await;
+    let mut newcomers = Vec::new();
+    for size in [3, 4] {
+        let (joined, options) = grow(&servers[0], &at(folder.path(), urls[..size].to_vec())).await;
+        servers.push(joined);
+        newcomers.push(options);
+    }
+    // The newcomers then are a quorum.
+    let id = servers.remove(1).member_id;
+    until_ok(|| async { members_of(&servers[0]).member_remove(MemberRemoveRequest { id }).await })
+        .await;
+    for server in &servers {
+        write(server, "key", "abandoned").await;
+    }
+    for server in servers {
+        server.stop().await;
+    }
+
+    let mut forced = start_forced(&survivor).await;
+    forced.is_ready().await;
+    // Without a leader they would stop at its answer.
+    forced.faults.set_partitioned(true);
+    let _abandoned = start_ready(&newcomers).await;
+    forced.faults.set_partitioned(false);
+    // They call it ten times a second.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    write(&forced, "key", "chosen").await;
+    assert_eq!(values(&forced).await, ["chosen"]);
+    forced.stop().await;
 }

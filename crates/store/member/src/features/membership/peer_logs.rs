@@ -17,7 +17,7 @@
 //!
 //! A copy may be so old that it refuses the peer as a stranger. It then still answers, and the peer
 //! halts. But a copy from when the member was alone has had no quorum's consent, so it halts itself if
-//! the stranger's cluster is at work.
+//! the stranger's cluster is at work, unless an operator has forced it to go on alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -178,7 +178,8 @@ impl PeerLogs {
         match message {
             // Only its own leader can stop a member that has one.
             LogMessage::Question(question) if question.has_leader && is_stranger(from, core) => {
-                if let Some(entry) = missing_entry(question, core).filter(|_| leads_alone(core)) {
+                let gives_way = leads_alone(core) && !core.state.past.is_forced();
+                if let Some(entry) = missing_entry(question, core).filter(|_| gives_way) {
                     actions.halt(HaltReason::Diverged { peer: from, index: entry.get().1 });
                 }
             }

@@ -88,6 +88,22 @@ fn a_divergent_follower_is_repaired_in_few_round_trips() {
     }
 }
 
+/// The follower cannot acknowledge an entry while its disk is busy, but its refusals show that it has it.
+#[test]
+fn a_late_refusal_moves_the_probe_past_what_the_follower_has() {
+    let mut group = Group::with_leader(3, Options::default());
+    let first = group.view(N1).log.last_index().next();
+    (0..3).for_each(|_| group.propose(N1, &[1]));
+    group.persist(N1);
+    let appends = group.take_where(|message| message.to == N2 && is_append(message));
+    for position in [1, 0, 2] {
+        group.deliver(appends[position].clone());
+    }
+    assert_eq!(group.deliver_where(to(N1)), 2, "two appends have overtaken another");
+    let follower = group.view(N1).progress.iter().find(|it| it.id == N2).expect("it follows");
+    assert_eq!((follower.matched.next(), follower.next), (first, first.next()));
+}
+
 /// The leader may have asked a member that has become a learner since, or a leader.
 #[test]
 fn learners_and_leaders_ignore_a_request_to_stand() {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskError, DiskPath, MemDisk, ReadDisk};
 
-/// A disk in memory for one writer and several readers. A clone is another handle to the same disk,
+/// A disk in memory for several writers and readers. A clone is another handle to the same disk,
 /// so that the disk outlives a server that runs on a clone.
 #[derive(Clone, Debug, Default)]
 pub struct SharedDisk(Arc<Mutex<MemDisk>>);
@@ -42,6 +42,10 @@ impl ReadDisk for SharedDisk {
 
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         self.lock().read(file, offset, len)
+    }
+
+    fn read_cached(&self, file: &DiskPath, offset: u64, len: usize) -> Option<Bytes> {
+        self.read(file, offset, len).ok()
     }
 }
 

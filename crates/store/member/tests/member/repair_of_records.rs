@@ -61,7 +61,7 @@ fn records_are_requested_32_at_a_time_until_their_copies_come_and_repair_them_at
     group.settle();
     let is_requested = |damage: &Damage| matches!(&damage.part, DamagedPart::Record { change: Some(it), .. } if requests[0].contains(it));
     assert!(!group.members[0].damage().any(is_requested));
-    assert!(group.members[0].health().repaired >= 32);
+    assert_eq!(group.members[0].health().repaired, 35);
 }
 
 #[test]

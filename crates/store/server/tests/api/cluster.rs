@@ -26,10 +26,11 @@ pub(crate) fn encrypted_members(folder: &Path, count: usize) -> Vec<Options> {
 }
 
 pub(crate) fn at(folder: &Path, urls: Vec<Url>) -> Vec<Options> {
+    let names = [&NAMES[..], &["four"]].concat();
     let cluster: Vec<_> =
-        NAMES.iter().zip(&urls).map(|(name, url)| format!("{name}={url}")).collect();
+        names.iter().zip(&urls).map(|(name, url)| format!("{name}={url}")).collect();
     let cluster = cluster.join(",").parse().expect("a cluster");
-    NAMES
+    names
         .iter()
         .zip(urls)
         .map(|(name, url)| Options {

@@ -9,8 +9,7 @@ fault-time    processor seconds for a simulated minute under faults that no othe
 first-report  processor seconds until a failure is reported; a miss counts as the whole budget
 shrinking     processor seconds of `quorate shrink`, with its report
 
-In a case, {build} stands for `old` or `new`. Release 0.4.0 (8c3035b0) counts its time under faults only with
-count_fault_time.patch.
+In a case, {build} stands for `old` or `new`.
 """
 
 import argparse

@@ -315,7 +315,7 @@ impl NodeDisk {
         now: WorldTime,
     ) -> CancelledOperations {
         let Queue { batches, running } = std::mem::take(&mut self.queues[lane as usize]);
-        // An idle second queue draws nothing, so that stored runs with one queue keep their coins.
+        // An idle second queue draws nothing, since most systems never use it.
         let coin = (lane == Lane::First || running.is_some()) && self.crash.chance(500_000);
         let mut operations = batches.iter().map(|batch| batch.operations.len() as u64).sum();
         if let (Some(running), Some(batch)) = (running, batches.front()) {

@@ -161,7 +161,7 @@ impl Record {
         }
     }
 
-    /// Sets the [kind of subject](crate::campaign::Schedule::SUBJECT), which is quorate's scenarios by
+    /// Sets the [kind of subject](crate::campaign::subject::Store::SUBJECT), which is quorate's scenarios by
     /// default.
     #[must_use]
     pub fn of_subject(self, subject: &str) -> Record {

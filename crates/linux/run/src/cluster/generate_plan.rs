@@ -133,7 +133,6 @@ impl Cluster {
                 recovery_timeout: description.recovery_timeout,
                 command_timeout: description.command_timeout(),
                 hides_host: new_plans_hide_host(),
-                ..Machines::default()
             },
             threads: Threads {
                 computing: Vec::new(),

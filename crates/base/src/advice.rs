@@ -40,6 +40,7 @@ enum Way<'a> {
 
 #[expect(missing_docs, reason = "each is the flag of its name")]
 impl Setting {
+    pub const DIRECTORY: Setting = Setting("directory");
     pub const DISK_STATES: Setting = Setting("disk-states");
     pub const FAULTS: Setting = Setting("faults");
     pub const FOR: Setting = Setting("for");
@@ -49,6 +50,7 @@ impl Setting {
     pub const MAX_FAILURES: Setting = Setting("max-failures");
     pub const RESUME: Setting = Setting("resume");
     pub const SAMPLES: Setting = Setting("samples");
+    pub const TIMEOUT: Setting = Setting("timeout");
     pub const VERBOSE: Setting = Setting("verbose");
 }
 
@@ -57,6 +59,12 @@ impl Setting {
     #[must_use]
     pub fn name(self) -> Option<String> {
         self.way(TEST.get()).map(Way::name)
+    }
+
+    /// Whether the reader gives it as a flag, for advice that has a text for each case.
+    #[must_use]
+    pub fn is_flag(self) -> bool {
+        matches!(self.way(TEST.get()), Some(Way::Flag(_)))
     }
 
     /// The setting with a number or a word: `--samples 8`, or `Storage::samples(8)`.

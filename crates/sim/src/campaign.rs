@@ -2,7 +2,7 @@
 
 #[doc(hidden)]
 pub use quorate_sim_cluster::feature_pairs;
-pub use quorate_sim_cluster::{PAIR_PREFIX, pairs};
+pub use quorate_sim_cluster::pairs;
 
 use crate::Seed;
 use crate::engine::campaign::subject::Subject;

@@ -1,6 +1,7 @@
 //! Says why a command or its check fails without any fault, and what to do about that.
 
 use quorate_base::Error;
+use quorate_base::advice::Setting;
 use quorate_base::user_text::printable;
 use quorate_linux::kernel::{RequestKind, UnmetRequest};
 use quorate_run_core::failures::early_exit::LastLines;
@@ -93,7 +94,10 @@ fn remedy(ending: &Ending, needs: &UnmetNeeds) -> Option<&'static str> {
         Some(NOT_FOUND) => Some("check the program's name and PATH; one in this folder needs ./"),
         Some(NOT_EXECUTABLE) => Some("make the program executable, or name its interpreter first"),
         _ if ending.status.is_some() => needs.remedy(),
-        _ => needs.remedy().or(Some("give one that ends by itself, or raise --timeout")),
+        _ if Setting::TIMEOUT.is_flag() => {
+            needs.remedy().or(Some("give one that ends by itself, or raise --timeout"))
+        }
+        _ => needs.remedy().or(Some("look for a wait or a loop that never ends")),
     }
 }
 

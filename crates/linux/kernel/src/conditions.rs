@@ -15,7 +15,7 @@ pub const ZONES_DIRECTORY: &str = "/usr/share/zoneinfo";
 /// timeout of a test framework, which is Mocha's two seconds.
 pub const MAX_SLOW_WORK: Nanos = Nanos::from_millis(125);
 
-/// By default nothing varies, as in the plans of 0.5.0.
+/// By default nothing varies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Conditions {

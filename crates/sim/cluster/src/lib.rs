@@ -22,7 +22,7 @@ mod steered_adapter;
 mod time_bounds;
 
 pub use component_drills::component_names;
-pub use nodes::held_states::{PAIR_PREFIX, pairs};
+pub use nodes::held_states::pairs;
 pub use nodes::member_settings::MAX_REQUEST_BYTES;
 pub use nodes::state_features::feature_pairs;
 pub use nodes::{ClientCounts, Connection, Frame, Message};

@@ -63,8 +63,8 @@ impl Finding {
 /// What to do if this error says that one of the host's limits is reached.
 pub fn remedy_for_limit(error: &io::Error) -> Option<&'static str> {
     Some(match Errno::from_io_error(error)? {
-        Errno::MFILE | Errno::NFILE => "raise ulimit -n, or use fewer --jobs",
-        Errno::AGAIN => "raise ulimit -u, ulimit -v or the cgroup's pids.max, or use fewer --jobs",
+        Errno::MFILE | Errno::NFILE => "raise ulimit -n, or use fewer jobs",
+        Errno::AGAIN => "raise ulimit -u, ulimit -v or the cgroup's pids.max, or use fewer jobs",
         Errno::NOMEM => "raise ulimit -v and ulimit -d, or free some memory",
         _ => return None,
     })

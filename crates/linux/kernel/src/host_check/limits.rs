@@ -62,7 +62,7 @@ fn overcommit(mode: &str) -> Finding {
         return Finding::ok(NAME, setting);
     }
     let what = format!("{setting}, so checkpoints may use up the memory that programs ask for");
-    Finding::limited(NAME, Error::with_remedy(what, "set it to 0, or use fewer --jobs"))
+    Finding::limited(NAME, Error::with_remedy(what, "set it to 0, or use fewer jobs"))
 }
 
 /// Runtimes and sanitizers reserve up to terabytes, so no finite limit is safe.

@@ -465,7 +465,7 @@ fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck) {
         ),
         Stuck::Killed => (
             "was killed from outside of the simulation".to_owned(),
-            "look for a lack of memory in the kernel's log, and use fewer --jobs",
+            "look for a lack of memory in the kernel's log, and use fewer jobs",
         ),
         Stuck::Growing => (
             format!(

@@ -123,8 +123,8 @@ const CODE: [u8; 0xf6] = [
     0xb8, 0x83, 0x00, 0x00, 0x00, 0x0f, 0x05,
 ];
 
-/// What makes the code count the readings of real time, with the offset of each part. Older plans run
-/// without it, since further instructions would move the points at which their threads are preempted.
+/// What makes the code count the readings of real time, with the offset of each part. Only a plan that
+/// asks for it pays for these instructions.
 #[rustfmt::skip]
 const COUNTING_PATCHES: [(u64, &[u8]); 2] = [
     (0x2e, &[

@@ -150,10 +150,9 @@ impl ClientsSpec {
         let count = self.count();
         let think_us = think.as_nanos() / 1000;
         let timeout_ms = self.timeout.as_millis();
-        // `--timeout` is the old name of `--request-timeout`. Another word would change the trace.
         let command = format!(
             "exec {{quorate}} etcd-client --endpoints {endpoints} --seed {{seed}} --number {{id}} --clients {count} \
-             --start {{start}} --think {think_us}us --timeout {timeout_ms}ms {options}"
+             --start {{start}} --think {think_us}us --request-timeout {timeout_ms}ms {options}"
         );
         Some(command.trim_end().to_owned())
     }

@@ -40,7 +40,6 @@ impl Description {
             seed: 0,
             quorate: "",
             variables: &variables,
-            expands_variables: true,
         };
         let mut warnings = Vec::new();
         for (path, text, kind) in self.texts() {

@@ -28,9 +28,8 @@ pub(crate) struct Values<'a> {
     pub(crate) seed: u64,
     /// The path of the program that runs.
     pub(crate) quorate: &'a str,
+    /// Their values may have placeholders themselves.
     pub(crate) variables: &'a BTreeMap<String, String>,
-    /// Whether the values of `variables` may have placeholders themselves.
-    pub(crate) expands_variables: bool,
 }
 
 /// A pair of braces in a text.
@@ -199,10 +198,7 @@ impl Values<'_> {
             "seed" => self.seed.to_string(),
             "quorate" => single_quoted(self.quorate),
             _ if outer.contains(&name) => return Err(name.to_owned()),
-            _ if self.expands_variables => {
-                self.expand_within(&self.variables[name], &[outer, &[name]].concat())?
-            }
-            _ => self.variables[name].clone(),
+            _ => self.expand_within(&self.variables[name], &[outer, &[name]].concat())?,
         })
     }
 }
@@ -262,7 +258,6 @@ mod tests {
             seed: 9,
             quorate,
             variables: &variables,
-            expands_variables: true,
         }
         .expand(template)
     }

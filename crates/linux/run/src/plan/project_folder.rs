@@ -90,19 +90,12 @@ impl Plan {
         self.images_mut().try_for_each(|image| image.open_in(&paths, &directory).map(drop))
     }
 
-    /// Whether the plan is from a file of the first layout. Its programs saw real paths, and have to see the
-    /// same ones again.
-    pub(crate) fn is_legacy(&self) -> bool {
-        self.project.cluster_file.is_none() && !self.runs_as_caller()
-    }
-
     /// The working directory of the commands, as they see it.
     #[doc(hidden)]
     pub fn shown_directory(&self) -> PathBuf {
         let origin = self.project.origin.as_ref().unwrap_or(&self.project.directory);
         // The caller's programs and variables have absolute paths in them.
-        let has_real_paths = self.is_legacy() || self.runs_as_caller();
-        match has_real_paths && (*origin == self.project.directory || !is_shared(origin)) {
+        match self.runs_as_caller() && (*origin == self.project.directory || !is_shared(origin)) {
             true => origin.clone(),
             false => SHOWN_FOLDER.into(),
         }
@@ -136,7 +129,7 @@ impl Plan {
                 .iter()
                 .map(|name| resolved_above(&self.project.directory.join(name)))
                 .collect(),
-            quorate: self.shown_program(&quorate),
+            quorate: Path::new(SHOWN_BINARIES).join(quorate.file_name().unwrap_or_default()),
             caller: None,
         };
         Ok(if self.runs_as_caller() {
@@ -144,14 +137,6 @@ impl Plan {
         } else {
             view
         })
-    }
-
-    /// The value of `{quorate}` for the program at this real path.
-    fn shown_program(&self, real: &Path) -> PathBuf {
-        match real.file_name().filter(|_| !self.is_legacy()) {
-            Some(name) => Path::new(SHOWN_BINARIES).join(name),
-            None => real.to_owned(),
-        }
     }
 
     /// The folders that programs see at paths of their own, if `quorate` runs them.
@@ -218,7 +203,8 @@ impl Plan {
                 candidates.chain(self.project.origin.clone()).chain(near(".".as_ref()));
             let last_resort = || self.project.origin.clone().unwrap_or_else(|| here.join(&written));
             candidates.find(has_cluster_file).unwrap_or_else(last_resort)
-        } else if self.is_legacy() && self.project.origin.is_none() {
+        } else if self.project.origin.is_none() && !self.runs_as_caller() {
+            // The first repro files have only absolute paths.
             self.project.origin = Some(written.clone());
             for folder in &mut self.project.unlisted {
                 *folder = folder.strip_prefix(&written).unwrap_or(folder).to_owned();

@@ -92,7 +92,7 @@ impl Harness {
     }
 
     /// Commands of the shell after which `"$@"` has the flags. With them each test is named in the
-    /// output. A change here alters the runs of stored plans, so it needs a new field.
+    /// output.
     pub(super) fn preamble(self, shuffle: Option<u32>, only: Option<&[String]>) -> String {
         let mut commands = Vec::new();
         let mut flags = Vec::new();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use quorate_base::advice::Setting;
 use quorate_base::user_text::shell_word;
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Entity, Kind};
@@ -173,7 +174,7 @@ impl Context<'_> {
             let text = job.last_lines.explain(&format!("{what} has ended with {status}"));
             return EarlyExit::NoRecovery(Symptom::new(text).on([job.node]));
         }
-        let remedy = match self.plan.origin.is_replay {
+        let remedy = match self.plan.origin.is_replay && Setting::DIRECTORY.is_flag() {
             true => {
                 "install or build what it lacks, name the folder of the programs with --directory, \
                  or search your own PATH with --path \"$PATH\""
@@ -277,7 +278,6 @@ impl Context<'_> {
             seed: plan.workload.seed.0,
             quorate: &self.kernel.world.config.view.quorate.to_string_lossy(),
             variables: &plan.workload.variables,
-            expands_variables: !plan.is_legacy(),
         };
         values.expand(template).map_err(|name| {
             EarlyExit::cannot_run(format!("there is no placeholder {{{name}}}"), "correct its name")

@@ -25,8 +25,6 @@ use crate::schedule::syntax::named_enum;
 /// A held step of long work waits for so many of these pauses on average.
 const PAUSES_PER_STEP: u64 = 2;
 const PAUSE: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(60));
-/// The beginning of the marks that name a state and an input.
-pub const PAIR_PREFIX: &str = "during:";
 
 fn each(mut states: u32) -> impl Iterator<Item = (&'static str, End)> {
     std::iter::from_fn(move || {

@@ -140,7 +140,7 @@ fn failure_of_clone(result: i64) -> Answer {
     match linux_answer(result) {
         Err(NoResult::Failed(errno @ (Errno::EAGAIN | Errno::ENOMEM))) => Err(NoResult::Refused {
             action: format!("starts a thread or process for which the host has no room ({errno})"),
-            remedy: "raise ulimit -u or the cgroup's pids.max, free some memory, or use fewer --jobs",
+            remedy: "raise ulimit -u or the cgroup's pids.max, free some memory, or use fewer jobs",
         }),
         answer => answer,
     }

@@ -29,12 +29,13 @@ pub fn parse_duration(text: &str, syntax: Syntax) -> Option<Duration> {
         let (unit, after) = after.split_at(after.find(is_in_number).unwrap_or(after.len()));
         let unit = match unit.trim_end() {
             "ns" => 1,
-            "us" | "µs" => 1_000,
+            "us" | "µs" | "μs" => 1_000,
             "ms" => 1_000_000,
             "s" => SECOND,
             "m" | "min" => 60 * SECOND,
             "h" => 3_600 * SECOND,
             "d" => 86_400 * SECOND,
+            "w" => 7 * 86_400 * SECOND,
             _ => return None,
         };
         total = total.checked_add(multiply(number, unit, syntax)?)?;

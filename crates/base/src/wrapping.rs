@@ -1,18 +1,9 @@
 //! Breaks a text into lines.
 
-/// Lines of at most `width` characters, broken between words.
+use textwrap::{Options, WordSplitter};
+
+/// Lines of at most `width` columns. They break only at spaces, so a path or a flag can be copied whole.
 pub fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is one");
-        if line.is_empty() {
-            *line += word;
-        } else if line.chars().count() + 1 + word.chars().count() <= width {
-            line.push(' ');
-            *line += word;
-        } else {
-            lines.push(word.to_owned());
-        }
-    }
-    lines
+    let options = Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    textwrap::wrap(text, options).into_iter().map(String::from).collect()
 }

@@ -41,7 +41,7 @@ pub(super) fn apply(step: &str, text: &str) -> Option<String> {
         "form" => percent_encoded(text, " ").replace(' ', "+"),
         "xml" => markup().replace('>', "&gt;").replace('"', "&quot;").replace('\'', "&apos;"),
         "html" => markup(),
-        "attribute" => markup().replace('"', "&quot;"),
+        "attribute" => markup().replace('>', "&gt;").replace('"', "&quot;"),
         "base64" => base64(text.as_bytes()),
         "base64url" => base64(text.as_bytes()).replace('+', "-").replace('/', "_").replace('=', ""),
         "base64-0" => within_base64(text, 0)?,

@@ -63,8 +63,11 @@ fn the_calls_and_their_faults_survive_resuming_and_merging() {
 
     folder.run("view a --out page.html").expect_code(0);
     let page = folder.read("page.html");
-    assert!(page.contains("<th>lost answer<th>lost request<tr>"), "{page}");
-    assert!(page.contains("<td><b>met</b><td class=never>not met</table>"), "{page}");
+    assert!(page.contains("<th>lost answer</th><th>lost request</th></tr>"), "{page}");
+    assert!(
+        page.contains(r#"<b>met</b></td><td class="never">not met</td></tr></table>"#),
+        "{page}"
+    );
 }
 
 #[test]

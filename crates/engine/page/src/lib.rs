@@ -42,7 +42,6 @@ use quorate_history::{History, OperationId};
 pub use quorate_trace as trace;
 use serde_json::Value as Json;
 #[doc(hidden)]
-pub use template::escaped;
 use trace::TraceEvent;
 pub use transaction_anomalies::Anomaly;
 

@@ -31,7 +31,7 @@ pub(crate) fn pack(data: &impl Serialize) -> io::Result<String> {
     Ok(STANDARD.encode(packed.finish()?))
 }
 
-/// Keeps a user's text from becoming markup, also within an attribute in double quotes.
-pub fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
+/// Keeps a user's text from becoming markup.
+pub(crate) fn escaped(text: &str) -> String {
+    maud::html! { (text) }.into_string()
 }

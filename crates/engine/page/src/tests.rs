@@ -70,7 +70,7 @@ fn a_page_has_operations_faults_members_and_what_is_wrong() {
     let is_down = json!({"kind": "down", "from": 2, "to": 4, "lanes": [0]});
     assert_eq!(run["periods"], json!([leads, is_down]));
     let text = String::from_utf8(written).expect("it is text");
-    assert!(text.contains("<title>a &lt;b></title>"), "the title is text");
+    assert!(text.contains("<title>a &lt;b&gt;</title>"), "the title is text");
     assert!(!text.contains("http://") && !text.contains("https://"), "it needs no network");
 }
 

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use wildmatch::WildMatchPattern;
+
 /// `mkstemp` draws six characters, and its likes in other languages draw more.
 const MIN_RANDOM_LEN: usize = 6;
 /// The shortest part of a UUID.
@@ -18,11 +20,8 @@ pub fn matches(pattern: &str, path: &Path) -> bool {
 }
 
 pub(crate) fn name_matches(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
-    let Some(last) = parts.next_back() else { return rest.is_empty() };
-    let rest = parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1));
-    rest.is_some_and(|rest| rest.ends_with(last))
+    // No name has a NUL, so `?` stands for itself.
+    WildMatchPattern::<'*', '\0'>::new(pattern).matches(name)
 }
 
 /// The path with `*` for its numbered, hashed and random parts. It always [`matches()`] the path.

@@ -44,7 +44,7 @@ fn view_draws_the_same_page_from_the_record() {
     let folder = require!(project(&format!(": > '<img>'; {IN_PLACE}")));
     crash(&folder, &FLAGS).expect_code(1);
     let page = folder.read("out/sweep.html");
-    assert!(page.contains("&lt;img>") && !page.contains("<img>"), "{page}");
+    assert!(page.contains("&lt;img&gt;") && !page.contains("<img>"), "{page}");
     folder.run("view out --out out/again.html").expect_code(0);
     assert_eq!(folder.read("out/again.html"), page);
 }

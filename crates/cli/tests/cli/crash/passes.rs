@@ -19,7 +19,7 @@ fn a_plain_pass_states_its_assurance_in_each_report() {
     ");
     assert!(folder.read("r.xml").contains("name=\"control\"/>"));
     let page = folder.read("out/sweep.html");
-    assert!(page.contains("<th>control<td>your check notices"), "{page}");
+    assert!(page.contains("<th>control</th><td>your check notices"), "{page}");
     folder.run("view out --out out/again.html").expect_code(0);
     assert_eq!(folder.read("out/again.html"), page);
 }

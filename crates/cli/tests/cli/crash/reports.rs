@@ -150,7 +150,7 @@ fn a_replay_and_the_page_have_the_report_and_no_word_of_clusters() {
     let replay = folder.run(command).expect_code(1);
     assert!(replay.stdout.contains(report.split_once("\n\n").unwrap().1), "{}", replay.stdout);
     let page = folder.read(&command.replace("replay ", "").replace("repro.toml", "index.html"));
-    assert!(page.contains("LOST") && page.contains("&lt;b>"), "{page}");
+    assert!(page.contains("LOST") && page.contains("&lt;b&gt;"), "{page}");
     for text in [report, &sweep.stderr, &replay.stdout, &replay.stderr, &page] {
         for word in ["node", "client", "seed", "shrink", "scenario", "schedule"] {
             assert!(!text.contains(word), "{word} in {text}");

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_base::units::{self, Syntax};
+
 use crate::problem::Result;
 use crate::tree::{Node, Value};
 
@@ -10,31 +12,11 @@ pub(super) fn duration(node: &Node) -> Result<Duration> {
 }
 
 fn parse_duration(text: &str) -> Option<Duration> {
-    if text == "0" {
-        return Some(Duration::ZERO);
-    }
-    let mut rest = text;
-    let mut nanoseconds = 0.0;
-    loop {
-        let (number, after) = split_number(rest)?;
-        let (unit, after) = after.split_at(after.find(is_of_number).unwrap_or(after.len()));
-        let factor = match unit {
-            "ns" => 1.0,
-            "us" | "µs" | "μs" => 1e3,
-            "ms" => 1e6,
-            "s" => 1e9,
-            "m" => 60e9,
-            "h" => 3600e9,
-            "d" => 24.0 * 3600e9,
-            "w" => 7.0 * 24.0 * 3600e9,
-            _ => return None,
-        };
-        nanoseconds += number * factor;
-        if after.is_empty() {
-            return whole(nanoseconds.round()).map(Duration::from_nanos);
-        }
-        rest = after;
-    }
+    let duration = match text {
+        "0" => Duration::ZERO,
+        _ => units::parse_duration(text, Syntax::Lenient)?,
+    };
+    i64::try_from(duration.as_nanos()).is_ok().then_some(duration)
 }
 
 pub(super) fn bytes(node: &Node) -> Result<u64> {
@@ -57,12 +39,8 @@ pub(super) fn mode(node: &Node) -> Result<u32> {
     })
 }
 
-fn is_of_number(letter: char) -> bool {
-    letter.is_ascii_digit() || letter == '.'
-}
-
 fn split_number(text: &str) -> Option<(f64, &str)> {
-    let rest = text.trim_start_matches(is_of_number);
+    let rest = text.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
     Some((text[..text.len() - rest.len()].parse().ok()?, rest))
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
-use super::prometheus_format::Exposition;
+use super::exposition::Exposition;
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthCounts {
@@ -44,15 +44,16 @@ impl HealthCounts {
         let help = "1 if a check of /livez or /readyz passed when it ran last, else 0.";
         let mut last = text.gauge("etcd_server_healthcheck", help);
         for ((group, name), results) in checks.iter() {
-            let labels = format!("name=\"{name}\",type=\"{group}\"");
-            last.labeled_value(labels, u8::from(results.has_passed_last));
+            last.labeled_value(
+                &[("name", name), ("type", group)],
+                u8::from(results.has_passed_last),
+            );
         }
         let help = "Runs of each check of /livez and /readyz, by result.";
         let mut runs = text.counter("etcd_server_healthchecks_total", help);
         for ((group, name), results) in checks.iter() {
             for (status, count) in [("error", results.errors), ("success", results.successes)] {
-                let labels = format!("name=\"{name}\",status=\"{status}\",type=\"{group}\"");
-                runs.labeled_value(labels, count);
+                runs.labeled_value(&[("name", name), ("status", status), ("type", group)], count);
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use quorate_member::{AlarmKind, Version};
 
-use super::prometheus_format::Exposition;
+use super::exposition::Exposition;
 use crate::ETCD_VERSION;
 use crate::member_status::{MemberStatus, Statistics};
 
@@ -17,20 +17,19 @@ pub(super) fn render(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut
 
 fn of_identity(status: &MemberStatus, text: &mut Exposition) {
     let help = "Always 1; the label is this member's id.";
-    let id = status.member.0;
-    text.gauge("etcd_server_id", help).labeled_value(format!("server_id=\"{id:x}\""), 1);
+    let id = format!("{:x}", status.member.0);
+    text.gauge("etcd_server_id", help).labeled_value(&[("server_id", &id)], 1);
     let help = "Always 1; the label names the version of etcd's API that this member serves.";
-    text.gauge("etcd_server_version", help)
-        .labeled_value(format!("server_version=\"{ETCD_VERSION}\""), 1);
+    text.gauge("etcd_server_version", help).labeled_value(&[("server_version", ETCD_VERSION)], 1);
     let help = "Always 1; the label names the version that all members speak, once it is decided.";
     let mut version = text.gauge("etcd_cluster_version", help);
     if let Some(Version { major, minor }) = status.statistics.cluster_version {
-        version.labeled_value(format!("cluster_version=\"{major}.{minor}\""), 1);
+        version.labeled_value(&[("cluster_version", &format!("{major}.{minor}"))], 1);
     }
     let help = "1 for each member of the cluster, this one included.";
     let mut known = text.gauge("etcd_network_known_peers", help);
     for member in &status.members {
-        known.labeled_value(format!("Local=\"{id:x}\",Remote=\"{:x}\"", member.id.0), 1);
+        known.labeled_value(&[("Local", &id), ("Remote", &format!("{:x}", member.id.0))], 1);
     }
 }
 
@@ -118,7 +117,7 @@ fn of_alarms_and_damage(status: &MemberStatus, text: &mut Exposition) {
     let mut alarms = text.gauge("quorate_alarms", "Members for which an alarm is active.");
     for (name, kind) in [("CORRUPT", AlarmKind::Corrupt), ("NOSPACE", AlarmKind::NoSpace)] {
         let active = status.alarms.iter().filter(|alarm| alarm.kind == kind).count();
-        alarms.labeled_value(format!("alarm=\"{name}\""), active);
+        alarms.labeled_value(&[("alarm", name)], active);
     }
     let help = "Times that this member has found damage on its disk while it ran.";
     let mut found = text.counter("quorate_damage_found_total", help);
@@ -126,8 +125,8 @@ fn of_alarms_and_damage(status: &MemberStatus, text: &mut Exposition) {
     for (files, count) in
         [("log", health.logs_damaged), ("snapshots", snapshots), ("store", health.found)]
     {
-        found.labeled_value(format!("files=\"{files}\""), count);
+        found.labeled_value(&[("files", files)], count);
     }
     let help = "Damaged places in the store that are not repaired yet.";
-    text.gauge("quorate_damage_unrepaired", help).value(damage);
+    text.gauge("quorate_damage_unrepaired", help).value(*damage);
 }

@@ -7,12 +7,11 @@
 //! `/metrics`.
 
 mod disk;
+mod exposition;
 mod health;
-mod histogram;
 mod member;
 mod peers;
 mod process;
-mod prometheus_format;
 mod requests;
 mod traffic;
 
@@ -23,10 +22,10 @@ use std::time::Duration;
 use quorate_raft::NodeId;
 use quorate_vfs::DiskOp;
 
+use self::exposition::Exposition;
 pub(crate) use self::health::HealthCounts;
 pub(crate) use self::peers::PeerCounts;
 pub(crate) use self::process::max_open_files;
-use self::prometheus_format::Exposition;
 pub(crate) use self::requests::{Call, Method};
 pub(crate) use self::traffic::Traffic;
 use crate::member_status::MemberStatus;

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use prometheus::Histogram;
 use quorate_raft::NodeId;
 
-use super::histogram::Histogram;
-use super::prometheus_format::Exposition;
+use super::exposition::{Exposition, histogram_from};
 use crate::member_status::MemberStatus;
 
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ impl Peers {
                 sent: AtomicU64::default(),
                 received: AtomicU64::default(),
                 lost: AtomicU64::default(),
-                round_trips: Histogram::from(Duration::from_micros(100)),
+                round_trips: histogram_from(Duration::from_micros(100)),
                 connections: AtomicU64::default(),
                 disconnections: AtomicU64::default(),
             })
@@ -43,11 +43,12 @@ impl Peers {
 
     pub(super) fn render(&self, status: &MemberStatus, text: &mut Exposition) {
         let peers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let pair = format!("Local=\"{:x}\",Remote", status.member.0);
-        let mut by_peer = |name, help, label: &str, count: fn(&PeerCounts) -> &AtomicU64| {
+        let hex = |id: &NodeId| format!("{:x}", id.0);
+        let local = hex(&status.member);
+        let mut by_peer = |name, help, label, count: fn(&PeerCounts) -> &AtomicU64| {
             let mut counter = text.counter(name, help);
             for (id, peer) in &peers {
-                counter.labeled_value(format!("{label}=\"{:x}\"", id.0), count(peer).load(Relaxed));
+                counter.labeled_value(&[(label, &hex(id))], count(peer).load(Relaxed));
             }
         };
         let help = "Size of the messages that went to each other member, in bytes.";
@@ -57,19 +58,23 @@ impl Peers {
         let help = "Messages for each other member that were dropped before they were sent.";
         by_peer("etcd_network_peer_sent_failures_total", help, "To", |peer| &peer.lost);
         let help = "Connections to each other member that have ended.";
-        by_peer("etcd_network_disconnected_peers_total", help, &pair, |peer| &peer.disconnections);
+        let mut ended = text.counter("etcd_network_disconnected_peers_total", help);
+        for (id, peer) in &peers {
+            let count = peer.disconnections.load(Relaxed);
+            ended.labeled_value(&[("Local", &local), ("Remote", &hex(id))], count);
+        }
         let help = "1 while this member has a connection to the other one, else 0.";
         let mut active = text.gauge("etcd_network_active_peers", help);
         // A removed member must not appear as an inactive peer.
         let is_member = |id: NodeId| status.members.iter().any(|member| member.id == id);
         for (id, peer) in peers.iter().filter(|(id, _)| is_member(**id)) {
             let is_active = peer.connections.load(Relaxed) > 0;
-            active.labeled_value(format!("{pair}=\"{:x}\"", id.0), u8::from(is_active));
+            active.labeled_value(&[("Local", &local), ("Remote", &hex(id))], u8::from(is_active));
         }
         let help = "Seconds that each other member took to answer a probe.";
         let mut took = text.histogram("etcd_network_peer_round_trip_time_seconds", help);
         for (id, peer) in &peers {
-            took.buckets(&format!("To=\"{:x}\"", id.0), &peer.round_trips);
+            took.buckets(&[("To", &hex(id))], &peer.round_trips);
         }
     }
 }
@@ -108,6 +113,6 @@ impl PeerCounts {
 
     /// Records how long the peer took to answer.
     pub(crate) fn answered(&self, took: Duration) {
-        self.round_trips.add(took);
+        self.round_trips.observe(took.as_secs_f64());
     }
 }

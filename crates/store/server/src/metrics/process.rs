@@ -7,7 +7,7 @@ use std::fs;
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 
-use super::prometheus_format::Exposition;
+use super::exposition::Exposition;
 
 /// The positions of fields in `/proc/self/stat`, as proc(5) counts them.
 const USER_TICKS: usize = 14;

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use prometheus::Histogram;
 use tokio::time::Instant;
 use tonic::Code;
 
-use super::histogram::Histogram;
-use super::prometheus_format::Exposition;
+use super::exposition::{Exposition, histogram_from};
 use crate::proto_descriptors::services;
 
 /// The number of status codes in gRPC.
@@ -75,7 +75,7 @@ impl Call {
 impl Drop for Call {
     fn drop(&mut self) {
         self.method.by_code[self.code as usize].fetch_add(1, Relaxed);
-        self.method.took.add(self.begun.elapsed());
+        self.method.took.observe(self.begun.elapsed().as_secs_f64());
     }
 }
 
@@ -116,15 +116,14 @@ impl Method {
         self.by_code[Code::Ok as usize].load(Relaxed)
     }
 
-    fn labels(&self) -> String {
+    fn labels(&self) -> [(&str, &str); 3] {
         let kind = match (self.takes_stream, self.is_stream) {
             (false, false) => "unary",
             (false, true) => "server_stream",
             (true, false) => "client_stream",
             (true, true) => "bidi_stream",
         };
-        let Method { service, name, .. } = self;
-        format!("grpc_method=\"{name}\",grpc_service=\"{service}\",grpc_type=\"{kind}\"")
+        [("grpc_method", &self.name), ("grpc_service", &self.service), ("grpc_type", kind)]
     }
 }
 
@@ -142,7 +141,7 @@ impl Default for Requests {
                 by_code: Default::default(),
                 received: AtomicU64::default(),
                 sent: AtomicU64::default(),
-                took: Histogram::from(Duration::from_millis(1)),
+                took: histogram_from(Duration::from_millis(1)),
             };
             (format!("/{}/{}", row.service, row.name), Arc::new(row))
         });
@@ -160,7 +159,7 @@ impl Requests {
         self.render_clients(text);
         let of = |path: &str| &self.0[&format!("/etcdserverpb.{path}")];
         for (method, name, help) in MAINTENANCE_HISTOGRAMS {
-            text.histogram(name, help).buckets("", &of(&format!("Maintenance/{method}")).took);
+            text.histogram(name, help).buckets(&[], &of(&format!("Maintenance/{method}")).took);
         }
         let defragment = of("Maintenance/Defragment");
         let is_under_way = sum(&defragment.by_code) < defragment.started();
@@ -178,7 +177,7 @@ impl Requests {
             let mut counter = text.counter(name, help);
             self.0
                 .values()
-                .for_each(|method| counter.labeled_value(method.labels(), count(method)));
+                .for_each(|method| counter.labeled_value(&method.labels(), count(method)));
         };
         by_method("grpc_server_started_total", "Calls that have arrived.", Method::started);
         by_method("grpc_server_msg_received_total", "Messages from clients.", |method| {
@@ -190,10 +189,13 @@ impl Requests {
         let help = "Calls that have ended, by status code.";
         let mut handled = text.counter("grpc_server_handled_total", help);
         for method in self.0.values() {
-            let labels = method.labels();
+            let [name, service, kind] = method.labels();
             for (code, count) in (0..).map(Code::from).zip(&method.by_code) {
-                let labels = format!("grpc_code=\"{}\",{labels}", code_name(code));
-                handled.labeled_value(labels, count.load(Relaxed));
+                let code = code_name(code);
+                handled.labeled_value(
+                    &[("grpc_code", &code), name, service, kind],
+                    count.load(Relaxed),
+                );
             }
         }
         let help = "Seconds from the arrival of a call to its end.";
@@ -209,8 +211,8 @@ impl Requests {
         for (at, version) in CLIENT_VERSIONS.iter().enumerate() {
             for (kind, is_stream) in [("stream", true), ("unary", false)] {
                 let methods = self.0.values().filter(|method| method.is_stream == is_stream);
-                let labels = format!("client_api_version=\"{version}\",type=\"{kind}\"");
-                calls.labeled_value(labels, sum(methods.map(|method| &method.started[at])));
+                let labels = [("client_api_version", *version), ("type", kind)];
+                calls.labeled_value(&labels, sum(methods.map(|method| &method.started[at])));
             }
         }
     }

@@ -89,7 +89,7 @@ mod tests {
         ] {
             assert_eq!(duration(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
-        for text in ["", "0s", "5", "m", "1h30", "1w", "-5s", "5µ", "99999999999999999999s"] {
+        for text in ["", "0s", "5", "m", "1h30", "1y", "-5s", "5µ", "99999999999999999999s"] {
             assert!(duration(text).is_err(), "{text}");
         }
     }

@@ -216,9 +216,19 @@ async fn the_metrics_of_the_store_count_what_clients_have_done() {
 #[tokio::test]
 async fn the_manual_lists_each_metric_with_its_type_and_its_help() {
     let folder = TempDir::new().expect("a folder");
-    let server = Running::start(&alone(folder.path())).await;
+    let mut servers = Vec::new();
+    for options in members(folder.path(), 2) {
+        servers.push(Running::start(&options).await);
+    }
+    // A metric appears with its first series, which may need a peer, a call or a probe.
+    let server = &servers[0];
+    until_ok(|| async { server.client().put(put("a", "1")).await }).await;
+    get(&server.client_url, "/readyz").await;
+    until_metric(server, "etcd_cluster_version", 1.0).await;
     let text = get(&server.client_url, "/metrics").await.body;
-    server.stop().await;
+    for server in servers {
+        server.stop().await;
+    }
     let comments =
         |kind| text.lines().filter_map(move |line| line.strip_prefix(kind)?.split_once(' '));
     let served: BTreeSet<String> = comments("# HELP ")

@@ -1,25 +1,22 @@
 //! The part of a campaign's page that says what its pass rests on.
 
-use std::fmt::Write as _;
-
+use maud::{Markup, html};
 use quorate_base::user_text::printable;
 use quorate_engine::campaign::{Assurance, Standing};
-use quorate_page::escaped;
 
-pub(super) fn write(html: &mut String, assurance: &Assurance) {
-    if assurance.is_empty() {
-        return;
+pub(super) fn render(assurance: &Assurance) -> Markup {
+    html! {
+        @if !assurance.is_empty() {
+            h2 { "What a pass rests on" }
+            table {
+                @for claim in assurance.all() {
+                    @let class = (claim.standing != Standing::Shown).then_some("never");
+                    tr {
+                        th { (claim.condition.label()) }
+                        td class=[class] { (claim.standing.prefix()) (printable(&claim.text)) }
+                    }
+                }
+            }
+        }
     }
-    *html += "<h2>What a pass rests on</h2><table>";
-    for claim in assurance.all() {
-        let class = if claim.standing == Standing::Shown { "" } else { " class=never" };
-        let _ = write!(
-            html,
-            "<tr><th>{}<td{class}>{}{}</tr>",
-            claim.condition.label(),
-            claim.standing.prefix(),
-            escaped(&printable(&claim.text))
-        );
-    }
-    *html += "</table>";
 }

@@ -1,13 +1,12 @@
 //! The part of a campaign's page that shows which code has run.
 
-use std::fmt::Write as _;
 use std::path::Path;
 
 use crate::campaign::coverage::{Covered, Share, unreached_parts};
 use crate::campaign::lcov::local_path;
+use maud::{Markup, html};
 use quorate_base::counts::{count, plural};
 use quorate_engine::campaign::{Coverage, SourceFile};
-use quorate_page::escaped;
 
 pub(super) const STYLE: &str = "summary{cursor:pointer;overflow-wrap:anywhere}details p{margin:.3rem 1rem}\
     details .source{margin-bottom:.8rem;tab-size:4}.source>*{display:block;color:inherit}\
@@ -18,58 +17,50 @@ const CONTEXT_LINES: u32 = 2;
 /// Files begin unfolded while their unreached lines together are at most these, about a screen.
 const MAX_OPEN_LINES: u64 = 30;
 
-pub(super) fn write(text: &mut String, covered: &Covered) {
-    let mut section = String::new();
+pub(super) fn render(covered: &Covered) -> Markup {
     let total = covered.total().filter(|_| covered.files.len() > 1);
-    for line in total.into_iter().chain(covered.unmeasured()) {
-        let _ = write!(section, "<p>{}</p>", escaped(&line));
-    }
-    let mut unreached = 0;
-    for file in &covered.files {
-        unreached += Share::of_lines([file]).unreached();
-        own_file(&mut section, file, unreached <= MAX_OPEN_LINES);
-    }
-    unreached_functions(&mut section, &covered.programs);
-    if !covered.libraries.is_empty() {
-        let number = covered.libraries.len();
-        let _ = write!(section, "<details><summary>Libraries and linked code ({number})</summary>");
-        unreached_functions(&mut section, &covered.libraries);
-        section += "</details>";
-    }
-    if !section.is_empty() {
-        let _ = write!(text, "<h2>Code that the runs have reached</h2>{section}");
-    }
+    let files = covered.files.iter().scan(0, |unreached, file| {
+        *unreached += Share::of_lines([file]).unreached();
+        Some(own_file(file, *unreached <= MAX_OPEN_LINES))
+    });
+    let section = html! {
+        @for line in total.into_iter().chain(covered.unmeasured()) { p { (line) } }
+        @for file in files { (file) }
+        @for program in &covered.programs { (unreached_functions(program)) }
+        @if !covered.libraries.is_empty() {
+            details {
+                summary { "Libraries and linked code (" (covered.libraries.len()) ")" }
+                @for library in &covered.libraries { (unreached_functions(library)) }
+            }
+        }
+    };
+    html! { @if !section.0.is_empty() { h2 { "Code that the runs have reached" } (section) } }
 }
 
-fn own_file(text: &mut String, file: &SourceFile, is_open: bool) {
+fn own_file(file: &SourceFile, is_open: bool) -> Markup {
     let lines = Share::of_lines([file]);
     let parts = unreached_parts(file, usize::MAX);
-    let _ = write!(
-        text,
-        "<details{}><summary><meter value={} max={}></meter> <b>{}</b>: {lines}, {}</summary>",
-        if is_open && parts.is_some() { " open" } else { "" },
-        lines.reached,
-        lines.all,
-        escaped(&file.name),
-        Share::of_functions([file]),
-    );
-    if let Some(parts) = parts {
-        let _ = write!(text, "<p>Never reached: {}</p>", escaped(&parts));
-        excerpts(text, file);
-    } else {
-        *text += "<p>All of it was reached.</p>";
+    html! {
+        details open[is_open && parts.is_some()] {
+            summary {
+                meter value=(lines.reached) max=(lines.all) {}
+                " " b { (file.name) } ": " (lines) ", " (Share::of_functions([file]))
+            }
+            @match parts {
+                Some(parts) => { p { "Never reached: " (parts) } (excerpts(file)) }
+                None => { p { "All of it was reached." } }
+            }
+        }
     }
-    *text += "</details>";
 }
 
 /// Shows the unreached lines amid their neighbours.
 #[expect(clippy::disallowed_methods, reason = "a campaign does not store the sources")]
-fn excerpts(text: &mut String, file: &SourceFile) {
+fn excerpts(file: &SourceFile) -> Markup {
     let path = Some(Path::new(local_path(file))).filter(|path| path.is_file());
     let source = path.and_then(|path| std::fs::read(path).ok());
     let Some(source) = source.filter(|it| file.has_text(it)) else {
-        *text += "<p>The file has changed since the campaign, or cannot be read here.</p>";
-        return;
+        return html! { p { "The file has changed since the campaign, or cannot be read here." } };
     };
     let source = String::from_utf8_lossy(&source);
     let lines = &file.coverage.lines;
@@ -77,39 +68,33 @@ fn excerpts(text: &mut String, file: &SourceFile) {
         let mut near = lines.range(number.saturating_sub(CONTEXT_LINES)..=number + CONTEXT_LINES);
         near.any(|(_, is_reached)| !is_reached)
     };
-    *text += "<pre class=source>";
-    for (number, line) in (1..).zip(source.lines()).filter(|(number, _)| is_shown(*number)) {
-        let rule = if is_shown(number - 1) { "" } else { "<hr>" };
-        let (tag, sign) =
-            if lines.get(&number) == Some(&false) { ("mark", '×') } else { ("span", ' ') };
-        let _ = write!(text, "{rule}<{tag}>{number:5} {sign} {}</{tag}>", escaped(line));
+    html! {
+        pre .source {
+            @for (number, line) in (1..).zip(source.lines()).filter(|it| is_shown(it.0)) {
+                @if !is_shown(number - 1) { hr; }
+                @if lines.get(&number) == Some(&false) { mark { (format!("{number:5} × {line}")) } }
+                @else { span { (format!("{number:5}   {line}")) } }
+            }
+        }
     }
-    *text += "</pre>";
 }
 
 /// Lists the functions that no run has entered, by the package or module that their names begin with.
-fn unreached_functions(text: &mut String, binaries: &[Coverage]) {
-    for coverage in binaries {
-        let missed = count(coverage.unreached.len() as u64);
-        let all = plural(coverage.functions, "function");
-        let _ = write!(
-            text,
-            "<details><summary>{}: {missed} of {all} never entered</summary>",
-            escaped(&coverage.program)
-        );
-        for names in coverage.unreached.chunk_by(|one, next| module_of(one) == module_of(next)) {
-            let list = escaped(&names.join("\n"));
-            let _ = match module_of(&names[0]) {
-                "" => write!(text, "<pre>{list}</pre>"),
-                module => write!(
-                    text,
-                    "<details><summary>{} ({})</summary><pre>{list}</pre></details>",
-                    escaped(module),
-                    names.len()
-                ),
-            };
+fn unreached_functions(binary: &Coverage) -> Markup {
+    let missed = count(binary.unreached.len() as u64);
+    let all = plural(binary.functions, "function");
+    let modules = binary.unreached.chunk_by(|one, next| module_of(one) == module_of(next));
+    html! {
+        details {
+            summary { (binary.program) ": " (missed) " of " (all) " never entered" }
+            @for names in modules {
+                @let list = html! { pre { (names.join("\n")) } };
+                @match module_of(&names[0]) {
+                    "" => { (list) }
+                    module => { details { summary { (module) " (" (names.len()) ")" } (list) } }
+                }
+            }
         }
-        *text += "</details>";
     }
 }
 

@@ -1,7 +1,6 @@
 //! Draws a line between two labelled axes, as SVG.
 
-use std::fmt::Write as _;
-
+use maud::{Markup, html};
 use quorate_base::counts::count;
 
 /// The size of the area within the axes, whose upper left corner is the origin of the drawing.
@@ -12,37 +11,30 @@ const VIEW_BOX: &str = "-76 -12 730 216";
 /// More would crowd the labels of the shorter axis.
 const MAX_STEPS: f64 = 5.0;
 
-/// Both axes begin at zero. The labels are no text of a user's.
-pub(super) fn write(text: &mut String, x_label: &str, y_label: &str, points: &[(f64, f64)]) {
+/// Both axes begin at zero.
+pub(super) fn render(x_label: &str, y_label: &str, points: &[(f64, f64)]) -> Markup {
     let across = Axis::of(points.iter().map(|point| point.0));
     let up = Axis::of(points.iter().map(|point| point.1));
-    let x_of = |value: f64| WIDTH * value / across.end();
-    let y_of = |value: f64| HEIGHT * (1.0 - value / up.end());
-    let _ = write!(
-        text,
-        "<svg viewBox='{VIEW_BOX}' style='max-width:46rem' font-size=12 fill=currentColor \
-         text-anchor=middle role=img aria-label='{y_label} over {x_label}'>\
-         <text x={} y={HEIGHT} dy=38>{x_label}</text>\
-         <text transform='rotate(-90)' x=-{} y=-62>{y_label}</text>\
-         <path d='M0 0V{HEIGHT}H{WIDTH}' fill=none stroke='gray'/>",
-        WIDTH / 2.0,
-        HEIGHT / 2.0,
-    );
-    for tick in across.ticks() {
-        let x = x_of(tick as f64);
-        let _ = write!(text, "<path d='M{x:.1} {HEIGHT}v5' stroke='gray'/>");
-        let _ = write!(text, "<text x={x:.1} y={HEIGHT} dy=19>{}</text>", count(tick));
+    let x_of = |value: f64| format!("{:.1}", WIDTH * value / across.end());
+    let y_of = |value: f64| format!("{:.1}", HEIGHT * (1.0 - value / up.end()));
+    html! {
+        svg viewBox=(VIEW_BOX) style="max-width:46rem" font-size="12" fill="currentColor"
+            text-anchor="middle" role="img" aria-label={ (y_label) " over " (x_label) } {
+            text x=(WIDTH / 2.0) y=(HEIGHT) dy="38" { (x_label) }
+            text transform="rotate(-90)" x=(-HEIGHT / 2.0) y="-62" { (y_label) }
+            path d={ "M0 0V" (HEIGHT) "H" (WIDTH) } fill="none" stroke="gray" {}
+            @for tick in across.ticks() {
+                path d={ "M" (x_of(tick as f64)) " " (HEIGHT) "v5" } stroke="gray" {}
+                text x=(x_of(tick as f64)) y=(HEIGHT) dy="19" { (count(tick)) }
+            }
+            @for tick in up.ticks() {
+                path d={ "M-5 " (y_of(tick as f64)) "H" (WIDTH) } stroke="#8884" {}
+                text x="-9" y=(y_of(tick as f64)) dy="4" text-anchor="end" { (count(tick)) }
+            }
+            polyline fill="none" stroke="#0072b2" stroke-width="2"
+                points={ @for (x, y) in points { (x_of(*x)) "," (y_of(*y)) " " } } {}
+        }
     }
-    for tick in up.ticks() {
-        let y = y_of(tick as f64);
-        let _ = write!(text, "<path d='M-5 {y:.1}H{WIDTH}' stroke='#8884'/>");
-        let _ = write!(text, "<text x=-9 y={y:.1} dy=4 text-anchor=end>{}</text>", count(tick));
-    }
-    *text += "<polyline fill=none stroke=#0072b2 stroke-width=2 points='";
-    for (x, y) in points {
-        let _ = write!(text, "{:.1},{:.1} ", x_of(*x), y_of(*y));
-    }
-    *text += "'/></svg>";
 }
 
 struct Axis {

@@ -1,15 +1,14 @@
 //! The page of a sweep: its failures, and all points against all faults.
 
-use std::fmt::Write as _;
 use std::path::Path;
 
+use maud::{Markup, PreEscaped, html};
 use quorate_base::spelling::with_underscores;
 use quorate_base::user_text::{printable, shell_path};
 use quorate_engine::campaign::{Assurance, Finding};
-use quorate_page::escaped;
 
 use super::assurance_section;
-use super::html::{beginning, link_to_failure};
+use super::html::{document, link_to_failure};
 use crate::campaign::grid::{Grid, Run, RunResult};
 
 /// Each result has a sign of its own, so that none depends on its color.
@@ -31,48 +30,50 @@ const LEGEND: &str = "<p>Each fault strikes just before its operation, and each 
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
 pub fn page(grid: &Grid, assurance: &Assurance, failures: &[Finding], from: &Path) -> String {
-    let mut html = beginning("a sweep", STYLE);
-    let _ = write!(html, "<h1><code>{}</code></h1>", text(&grid.command));
-    let _ = write!(html, "<p><b>{}</b></p>", text(&grid.verdict));
-    let notes = String::from_iter(grid.notes.iter().map(|note| format!("<li>{}", text(note))));
-    let _ = write!(html, "<ul>{notes}</ul>");
     let links = Vec::from_iter(failures.iter().map(|it| link_to_failure(it, from)));
-    for (index, finding) in failures.iter().enumerate() {
-        write_failure(&mut html, index + 1, finding, links[index].as_deref());
-    }
-    assurance_section::write(&mut html, assurance);
-    html += "<h2>Points and faults</h2>";
-    html += LEGEND;
-    write_table(&mut html, grid, &links);
-    html + "</body></html>\n"
+    let body = html! {
+        h1 { code { (printable(&grid.command)) } }
+        p { b { (printable(&grid.verdict)) } }
+        ul { @for note in &grid.notes { li { (printable(note)) } } }
+        @for (index, finding) in failures.iter().enumerate() {
+            article {
+                p {
+                    a href=[&links[index]] { "Failure " (index + 1) }
+                    ": " (printable(&finding.failure().headline()))
+                }
+                @if let Some(repro) = &finding.repro {
+                    p { code { "quorate replay " (shell_path(repro)) } }
+                }
+            }
+        }
+        (assurance_section::render(assurance))
+        h2 { "Points and faults" }
+        (PreEscaped(LEGEND))
+        (table(grid, &links))
+    };
+    document("a sweep", STYLE, &body)
 }
 
-fn write_failure(html: &mut String, number: usize, finding: &Finding, link: Option<&str>) {
-    let headline = text(&finding.failure().headline());
-    let _ = write!(html, "<article><p><a{}>Failure {number}</a>: {headline}</p>", href(link));
-    if let Some(repro) = &finding.repro {
-        let _ = write!(html, "<p><code>quorate replay {}</code></p>", text(&shell_path(repro)));
-    }
-    *html += "</article>";
-}
-
-fn write_table(html: &mut String, grid: &Grid, links: &[Option<String>]) {
-    *html += "<table><thead><tr><th>point";
-    html.extend(grid.faults.iter().map(|fault| format!("<th>{}", text(&with_underscores(fault)))));
-    *html += "<tbody>";
-    for row in &grid.rows {
-        let point = text(&row.point);
-        let program = text(&row.program);
-        let _ = write!(html, "\n<tr><th scope=row><code>{point}</code> <small>{program}</small>");
-        for fault in &grid.faults {
-            *html += "<td>";
-            html.extend(row.runs_with(fault).map(|run| square(run, links)));
+fn table(grid: &Grid, links: &[Option<String>]) -> Markup {
+    html! {
+        table {
+            thead { tr {
+                th { "point" }
+                @for fault in &grid.faults { th { (with_underscores(fault)) } }
+            } }
+            tbody { @for row in &grid.rows { tr {
+                th scope="row" {
+                    code { (printable(&row.point)) } " " small { (printable(&row.program)) }
+                }
+                @for fault in &grid.faults {
+                    td { @for run in row.runs_with(fault) { (square(run, links)) } }
+                }
+            } } }
         }
     }
-    *html += "</table>";
 }
 
-fn square(run: &Run, links: &[Option<String>]) -> String {
+fn square(run: &Run, links: &[Option<String>]) -> Markup {
     let mut title = format!("seed {}", run.seed);
     title.extend(run.variant.iter().map(|it| format!(", {it}")));
     title.extend(run.in_recovery.iter().map(|it| format!(", and again in the recovery: {it}")));
@@ -87,14 +88,5 @@ fn square(run: &Run, links: &[Option<String>]) -> String {
             ("failed", number.to_string(), link)
         }
     };
-    format!("<a class=\"run {class}\" title=\"{}\"{}>{sign}</a>", text(&title), href(link))
-}
-
-fn href(link: Option<&str>) -> String {
-    link.map(|link| format!(" href=\"{link}\"")).unwrap_or_default()
-}
-
-/// The name of a file may hold control characters as well as markup.
-fn text(of_user: &str) -> String {
-    escaped(&printable(of_user))
+    html! { a class={ "run " (class) } title=(printable(&title)) href=[link] { (sign) } }
 }

@@ -55,13 +55,8 @@ impl FrontEnd for CrashPlan {
         Some(grid.pairs.iter().map(|pair| pair.applied_to(plan)).collect())
     }
 
-    fn shares_checkpoints(&self) -> bool {
+    fn is_sweep(&self) -> bool {
         true
-    }
-
-    /// Each trigger names its loss, and `file_systems` tries those of the other file systems.
-    fn draws_losses(&self) -> bool {
-        false
     }
 
     fn inherited(&self) -> Option<&InheritedVariables> {
@@ -79,10 +74,6 @@ impl FrontEnd for CrashPlan {
     /// The failure has the operations around its fault already.
     fn max_reported_steps(&self, _: &[TraceEvent]) -> Option<usize> {
         Some(0)
-    }
-
-    fn judges_errors(&self) -> bool {
-        false
     }
 }
 

@@ -35,6 +35,7 @@ pub(super) fn set_up(plan: &Plan, lifecycle: impl Lifecycle + 'static) -> RunSet
         max_steps: u64::MAX,
         fails_on_deadlock: false,
         needs_faults: false,
+        judges_errors: false,
         begins_faults_at_once: true,
         tracks_progress: false,
         quotes_writes: false,

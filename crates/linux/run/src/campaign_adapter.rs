@@ -21,6 +21,7 @@ use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_linux::host_files::HostFiles;
 
+use crate::cluster::Search;
 use crate::failures::known_failures::names_of_command;
 use crate::plan::result_files::{DIAGNOSIS_FILE, REPORT_FILE};
 use crate::plan::run_mode::RunMode;
@@ -82,14 +83,14 @@ impl Subject for Cluster {
         // With one in twenty, repeating took a tenth of a campaign.
         limits.twice_in = 100;
         limits.shrink = ShrinkLimits { reruns: 150, steps: 1_500_000, time: None };
-        if self.planner.is_finite() {
+        if self.planner.search() == Search::Finite {
             limits.extend_from = u64::MAX;
         }
         limits
     }
 
     fn guide(&self) -> Option<&dyn Guide<Plan>> {
-        self.planner.is_guided().then_some(self)
+        matches!(self.planner.search(), Search::Guided | Search::GuidedFromAnyStart).then_some(self)
     }
 }
 
@@ -121,11 +122,11 @@ impl Guide<Plan> for Cluster {
     }
 
     fn shares_any_start(&self) -> bool {
-        self.planner.shares_any_start()
+        self.planner.search() == Search::GuidedFromAnyStart
     }
 
     fn is_new_start(&self, plan: &Plan) -> Option<bool> {
-        self.planner.is_new_start(plan)
+        self.shares_any_start().then_some(plan.branches.is_empty())
     }
 
     fn source_coverage(&self, hits: &LineHits) -> SourceCoverage {
@@ -140,7 +141,7 @@ impl Guide<Plan> for Cluster {
 impl Schedule for Plan {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Plan>) -> Result<Outcome, Error> {
         let mode = match purpose {
-            RunFor::QuickVerdict if self.front_end.shares_checkpoints() => RunMode::InSweep,
+            RunFor::QuickVerdict if self.front_end.is_sweep() => RunMode::InSweep,
             RunFor::QuickVerdict | RunFor::Shrinking { .. } => {
                 RunMode::FromCheckpoint { common: None }
             }
@@ -170,7 +171,7 @@ impl Schedule for Plan {
     }
 
     fn shares_checkpoints(&self) -> bool {
-        self.front_end.shares_checkpoints()
+        self.front_end.is_sweep()
     }
 
     fn abridged(&self) -> Option<Plan> {

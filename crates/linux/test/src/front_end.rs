@@ -71,8 +71,4 @@ impl FrontEnd for TestPlan {
         let has_io = trace.iter().any(|it| reads(it) || !it.exchanges.is_empty());
         Some(if has_io { MAX_REPORTED_STEPS } else { 0 })
     }
-
-    fn judges_errors(&self) -> bool {
-        false
-    }
 }

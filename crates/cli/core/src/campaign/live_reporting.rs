@@ -126,7 +126,7 @@ impl<'a, S: Subject> Observer<'a, S> {
     /// Runs before the first seed. A shard saves its file at once, so that it can be resumed and
     /// merged even if it is killed.
     pub(crate) fn begin(&mut self, report: &Report) {
-        self.progress.update(0, self.reporter.map_or("starting", |it| it.first_activity()));
+        self.progress.update(0, self.reporter.map_or("starting", |it| it.facts().first_activity));
         for (signature, diagnosis) in
             self.campaign.diagnoses.iter().filter(|(key, _)| *key != recorded_day::KEY)
         {
@@ -294,7 +294,8 @@ impl<'a, S: Subject> Observer<'a, S> {
         let number = report.failures.len().to_string();
         let (scenario, _) = found.schedule.origin();
         let doing = if plan.shrink { "shrinking" } else { "writing" };
-        if !found.failure.is_hang() && self.reporter.is_none_or(|it| it.announces_failures()) {
+        if !found.failure.is_hang() && self.reporter.is_none_or(|it| it.facts().announces_failures)
+        {
             let what = found.failure.headline();
             let place = format!("in scenario {scenario}, {}", found.schedule.run_name());
             let notice = format!("found failure {number}: {what}\n  {place}; {doing} its schedule");
@@ -381,7 +382,7 @@ impl<'a, S: Subject> Observer<'a, S> {
     }
 
     fn all_runs(&self) -> Option<u64> {
-        self.reporter?.all_runs()
+        self.reporter?.facts().all_runs
     }
 
     /// Saves the campaign's progress.
@@ -396,7 +397,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.assurance = (self.assurance)(report);
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
-        if let Some(today) = self.reporter.and_then(|it| it.today()) {
+        if let Some(today) = self.reporter.and_then(|it| it.facts().today) {
             record.diagnoses.insert(recorded_day::KEY.to_owned(), today.into());
         }
         if let Some(grid) = self.reporter.and_then(|it| it.grid(report)) {
@@ -458,7 +459,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             match self.reporter {
                 // What it repeats may end with a user's command.
                 Some(own) => {
-                    format!("{} {} --resume {file}{more}{repeated}", quorate(), own.command())
+                    format!("{} {} --resume {file}{more}{repeated}", quorate(), own.facts().command)
                 }
                 None => format!(
                     "{} {} --resume {file}{repeated}{more}",

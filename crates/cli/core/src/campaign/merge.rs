@@ -40,7 +40,7 @@ pub(crate) fn run<S: Subject, F: Findings>(
     output: &Output,
 ) -> Result<Exit, Error> {
     let inputs = Inputs::read(paths)?;
-    let mut report = add_up(&inputs, reporter.map(|it| it.command()), findings, output)?;
+    let mut report = add_up(&inputs, reporter.map(|it| it.facts().command), findings, output)?;
     let aborted = report_aborted_shards(&inputs.shards, launch, output);
     let lacks_shards =
         launch.is_some_and(|name| report_absent_shards(&inputs.shards, name, output));

@@ -52,7 +52,7 @@ use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
 pub use self::recorded_day::recorded_day;
 #[doc(hidden)]
-pub use self::reporter::Reporter;
+pub use self::reporter::{CommandFacts, Reporter};
 use self::shared_directory::{Ending, ShardFolder};
 pub use self::summary::ClusterDetail;
 use self::summary::Detail;
@@ -262,7 +262,7 @@ pub fn run_with<S: Subject + 'static, F: Findings>(
     let Extras { repeated, show, pool, pairs, lcov_file, cluster, findings, assurance, .. } =
         extras;
     let assurance = &|report: &Report| report.assurance(|| assurance(report));
-    let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.command());
+    let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.facts().command);
     let merged_by = (!args.merge.is_empty()).then_some(command);
     let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by, assurance };
     let show = &|report: &Report| {
@@ -288,7 +288,7 @@ pub fn run_with<S: Subject + 'static, F: Findings>(
         );
     }
     let mut campaign = match &args.resume {
-        Some(path) => resume(path, find, args, reporter.and_then(|it| it.all_runs()))?,
+        Some(path) => resume(path, find, args, reporter.and_then(|it| it.facts().all_runs))?,
         None => begin(names, default_seeds, find, args)
             .inspect_err(|error| record_refusal(args, error, output))?,
     };

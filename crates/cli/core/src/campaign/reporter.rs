@@ -11,13 +11,7 @@ use super::junit::Suite;
 
 /// Replaces the usual texts, which speak of clusters and their faults.
 pub trait Reporter<S: Subject> {
-    /// The subcommand that resumes the campaign.
-    fn command(&self) -> &'static str;
-
-    /// Whether a failure takes so long to examine that a notice comes first.
-    fn announces_failures(&self) -> bool {
-        true
-    }
+    fn facts(&self) -> CommandFacts;
 
     /// Examines the last of the report's failures, and returns its text. ^C cancels its runs.
     /// `say` prints a result on the way.
@@ -38,9 +32,6 @@ pub trait Reporter<S: Subject> {
     /// An object with further fields for the line of the summary.
     fn summary_fields(&self, report: &Report) -> Value;
 
-    /// What the progress says until the first run is counted.
-    fn first_activity(&self) -> &'static str;
-
     /// What it has found out about a failure, for the campaign's record.
     fn diagnosis(&self, _: &Finding) -> Option<Value> {
         None
@@ -48,14 +39,6 @@ pub trait Reporter<S: Subject> {
 
     /// Takes over the [diagnosis](Reporter::diagnosis) of a failure that another process has found.
     fn restore(&self, _signature: &str, _diagnosis: &Value) {}
-
-    /// The day from which the campaign counts, for its record.
-    fn today(&self) -> Option<String>;
-
-    /// The number of runs in a whole sweep. One that `--runs` has cut short resumes up to that.
-    fn all_runs(&self) -> Option<u64> {
-        None
-    }
 
     /// The results of a sweep so far, for its record.
     fn grid(&self, _: &Report) -> Option<Grid> {
@@ -67,4 +50,18 @@ pub trait Reporter<S: Subject> {
 
     /// The text at the end. `resume` is the command that continues the campaign.
     fn summary(&self, report: &Report, covered: &Covered, resume: Option<&str>) -> String;
+}
+
+/// What stays the same throughout a command's campaign.
+pub struct CommandFacts {
+    /// The subcommand that resumes the campaign.
+    pub command: &'static str,
+    /// What the progress says until the first run is counted.
+    pub first_activity: &'static str,
+    /// Whether a failure takes so long to examine that a notice comes first.
+    pub announces_failures: bool,
+    /// The day from which the campaign counts, for its record.
+    pub today: Option<String>,
+    /// The number of runs in a whole sweep. One that `--runs` has cut short resumes up to that.
+    pub all_runs: Option<u64>,
 }

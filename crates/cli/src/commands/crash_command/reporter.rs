@@ -10,7 +10,8 @@ use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::grid::{Grid, RunResult};
 use quorate_cli_core::campaign::junit::{self, Element, Problem, Suite};
 use quorate_cli_core::campaign::{
-    CampaignFindings, Reporter, assurance_rows, known_failure_lines, mark_warnings, unmet_requests,
+    CampaignFindings, CommandFacts, Reporter, assurance_rows, known_failure_lines, mark_warnings,
+    unmet_requests,
 };
 use quorate_cli_core::output::Paint;
 use quorate_engine::Seed;
@@ -35,8 +36,14 @@ pub(super) struct CrashReporter<'a> {
 }
 
 impl Reporter<Cluster> for CrashReporter<'_> {
-    fn command(&self) -> &'static str {
-        "crash"
+    fn facts(&self) -> CommandFacts {
+        CommandFacts {
+            command: "crash",
+            first_activity: "going to the first point",
+            announces_failures: false,
+            today: Some(self.settings.today.into()),
+            all_runs: Some(self.sweep.pairs().len() as u64),
+        }
     }
 
     fn failure(
@@ -66,22 +73,6 @@ impl Reporter<Cluster> for CrashReporter<'_> {
         fields["extents"] = extents(&self.conclusion(report), report);
         fields["page"] = json!(self.page.display().to_string());
         fields
-    }
-
-    fn announces_failures(&self) -> bool {
-        false
-    }
-
-    fn first_activity(&self) -> &'static str {
-        "going to the first point"
-    }
-
-    fn today(&self) -> Option<String> {
-        Some(self.settings.today.into())
-    }
-
-    fn all_runs(&self) -> Option<u64> {
-        Some(self.sweep.pairs().len() as u64)
     }
 
     fn grid(&self, report: &Report) -> Option<Grid> {

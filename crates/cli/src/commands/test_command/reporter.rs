@@ -11,7 +11,9 @@ use quorate_base::user_text::{printable, shell_path, shell_word};
 use quorate_base::wrapping::wrapped;
 use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::junit::{Element, Problem, Suite};
-use quorate_cli_core::campaign::{CampaignArgs, CampaignFindings, Reporter, unmet_requests};
+use quorate_cli_core::campaign::{
+    CampaignArgs, CampaignFindings, CommandFacts, Reporter, unmet_requests,
+};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::subject::Schedule as _;
 use quorate_engine::campaign::{
@@ -175,8 +177,14 @@ impl TestReporter {
 }
 
 impl Reporter<Cluster> for TestReporter {
-    fn command(&self) -> &'static str {
-        "test"
+    fn facts(&self) -> CommandFacts {
+        CommandFacts {
+            command: "test",
+            first_activity: "profiling the tests",
+            announces_failures: true,
+            today: self.circumstances.today.map(String::from),
+            all_runs: None,
+        }
     }
 
     fn failure(
@@ -226,10 +234,6 @@ impl Reporter<Cluster> for TestReporter {
         self.conclusion(report).to_json(self.cannot_run(report))
     }
 
-    fn first_activity(&self) -> &'static str {
-        "profiling the tests"
-    }
-
     fn diagnosis(&self, finding: &Finding) -> Option<Value> {
         let examined = self.examined.borrow();
         let Examined { sample, explanation, text, .. } = examined.get(&finding.signature)?;
@@ -250,10 +254,6 @@ impl Reporter<Cluster> for TestReporter {
             is_restored: true,
         };
         self.examined.borrow_mut().insert(signature.to_owned(), examined);
-    }
-
-    fn today(&self) -> Option<String> {
-        self.circumstances.today.map(String::from)
     }
 
     fn junit_suites(&self, report: &Report) -> Vec<Suite> {

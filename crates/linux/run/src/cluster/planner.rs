@@ -20,32 +20,30 @@ pub trait Planner: Any + Debug + Send + Sync {
         Vec::new()
     }
 
-    /// Whether a campaign searches by forks.
-    fn is_guided(&self) -> bool {
-        true
-    }
-
-    /// Whether only a fixed number of seeds have plans, so that a campaign must not add further ones.
-    fn is_finite(&self) -> bool {
-        false
+    fn search(&self) -> Search {
+        Search::Guided
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
         cluster.fork_plan(parent, fork, seed)
     }
 
-    /// Whether the run of any seed can begin at the start of any other.
-    fn shares_any_start(&self) -> bool {
-        false
-    }
-
-    /// Whether a plan has its own start, if a fork may have one or a drawn plan may lack it.
-    fn is_new_start(&self, _: &Plan) -> Option<bool> {
-        None
-    }
-
     /// Keeps the absolute path of a campaign's output out of the programs' listings.
     fn unlist(&self, project: &mut Project, folder: &Path) {
         project.unlist_top_of(folder);
     }
+}
+
+/// How a campaign goes through the plans.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Search {
+    /// Only a fixed number of seeds have plans, so it must not add further ones.
+    Finite,
+    /// It draws each plan afresh.
+    Unguided,
+    /// It also forks earlier runs.
+    Guided,
+    /// Besides, the run of any seed can begin at the start of any other. So a plan has its own start
+    /// just if it has no branches, whether it was drawn or forked.
+    GuidedFromAnyStart,
 }

@@ -39,20 +39,11 @@ pub trait FrontEnd: DynClone + DynEq + Debug + Send + Sync {
         None
     }
 
-    /// Whether each run of a campaign can begin at the trigger of the one before. For that the plans
-    /// have to differ only in their triggers, and come in the order of those.
-    fn shares_checkpoints(&self) -> bool {
+    /// Whether its plans differ only in their triggers, come in the order of those, and name what a
+    /// power loss takes. Each run can then begin at the trigger of the one before, and no rerun can
+    /// draw another loss.
+    fn is_sweep(&self) -> bool {
         false
-    }
-
-    /// Whether chance decides what a power loss takes, so that a rerun can draw another loss.
-    fn draws_losses(&self) -> bool {
-        true
-    }
-
-    /// Whether panics and error answers fail a run, or only the results of its commands do.
-    fn judges_errors(&self) -> bool {
-        true
     }
 
     /// With these, the commands run as their caller.

@@ -33,7 +33,7 @@ pub(crate) fn report(
     let has_lost = losses.iter().any(|count| outcome.faults.contains_key(count.name()));
     let is_in_doubt = outcome.failure.as_ref().is_some_and(|it| !it.has_known_cause)
         && has_lost
-        && plan.front_end.draws_losses()
+        && !plan.front_end.is_sweep()
         && plan.machines.file_system == FileSystem::Posix;
     let Some(signature) = outcome.signature().filter(|_| is_in_doubt) else { return Ok(None) };
     // The first run that the limits allow only repeats the failure.

@@ -213,7 +213,7 @@ fn judge(cx: &mut Context<'_>, node: NodeId, assertion: Assertion, fields: &Valu
     let could_fail = is_satisfied && fields["assert_type"] == "always"
         || !is_required && fields["assert_type"] == "reachability";
     cx.checks.has_checked |= could_fail;
-    cx.checks.findings.has_check |= could_fail && cx.plan.front_end.judges_errors();
+    cx.checks.findings.has_check |= could_fail && cx.rules.judges_errors;
     if is_satisfied {
         cx.kernel.world.note_with_faults(FeatureKind::Assertions, name_of(&message));
     }

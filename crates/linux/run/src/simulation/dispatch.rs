@@ -227,7 +227,7 @@ impl Dispatcher<'_> {
 
     /// Judges the errors that are left when a run has `ended`, and notes what the run can show for a pass.
     pub(super) fn finish_run(&mut self, ended: RunResult) -> RunResult {
-        if !self.cx.plan.front_end.judges_errors() {
+        if !self.cx.rules.judges_errors {
             return ended;
         }
         let ended = ended.and_then(|()| uncaught_errors::judge_all(&mut self.cx));

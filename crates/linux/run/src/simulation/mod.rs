@@ -165,7 +165,7 @@ impl<'a> Simulation<'a> {
         kernel.world.trace.has_written_bytes = rules.quotes_writes;
         if rules.tracks_progress {
             kernel.world.requests.services = plan.services();
-            kernel.world.requests.events = plan.front_end.judges_errors().then(Vec::new);
+            kernel.world.requests.events = rules.judges_errors.then(Vec::new);
         }
         let state = State {
             rules,

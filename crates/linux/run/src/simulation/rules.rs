@@ -16,6 +16,8 @@ pub struct Rules {
     /// Whether the plan's times count from the very start, and not from when all is ready.
     pub begins_faults_at_once: bool,
     pub fails_on_deadlock: bool,
+    /// Whether panics and error answers fail a run, or only the results of its commands do.
+    pub judges_errors: bool,
     /// Whether nodes serve on their standard input and output, and not on sockets.
     pub nodes_serve_on_stdio: bool,
     /// Whether faults may take away a program that a node has executed before. Otherwise a missing
@@ -51,6 +53,7 @@ impl Rules {
             needs_faults: true,
             begins_faults_at_once: false,
             fails_on_deadlock: true,
+            judges_errors: true,
             nodes_serve_on_stdio: false,
             may_lose_programs: false,
             restarts_after_known_failure: true,

@@ -39,7 +39,7 @@ const WORDS: [&str; 4] = ["panic", "terminate", "uncaught", "unhandled"];
 
 /// Takes a line that a job has printed, and that is among its last lines already.
 pub(super) fn handle_line(cx: &mut Context<'_>, id: JobId, stream: OutputStream, line: &str) {
-    if !cx.plan.front_end.judges_errors() || line.trim().is_empty() {
+    if !cx.rules.judges_errors || line.trim().is_empty() {
         return;
     }
     let job = cx.jobs.running_or_ended(id).expect("the job is known");

@@ -8,7 +8,7 @@ use crate::plan::Plan;
 
 /// The nodes are ready, and all that they write from now on is for the setup or the workload.
 pub(super) fn note_start(cx: &mut Context<'_>, nodes: &Nodes) {
-    if cx.plan.front_end.judges_errors() {
+    if cx.rules.judges_errors {
         cx.checks.loads = nodes.loads(cx);
         cx.checks.disks_at_start = Some(cx.kernel.storage.versions(&targets(cx)));
     }

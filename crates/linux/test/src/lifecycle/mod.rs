@@ -38,6 +38,7 @@ pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
     let rules = Rules {
         max_steps: step_budget(test.timeout, STEPS_PER_SECOND) * programs,
         needs_faults: false,
+        judges_errors: false,
         // Setting a breakpoint in each block of a large binary takes longer than most tests. Their
         // features are the orders of their accesses.
         tracks_progress: false,

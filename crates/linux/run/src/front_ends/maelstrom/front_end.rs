@@ -5,7 +5,7 @@ use quorate_engine::{Nanos, ScheduledFault, Seed};
 
 use super::figures::UNAVAILABLE;
 use super::{MaelstromPlan, MaelstromSpec};
-use crate::cluster::{Cluster, Planner};
+use crate::cluster::{Cluster, Planner, Search};
 use crate::front_ends::of_nodes;
 use crate::plan::{FrontEnd, Plan, RunSetup, SimulatedClients};
 use crate::shrinking;
@@ -34,8 +34,8 @@ impl Planner for MaelstromSpec {
     }
 
     /// The figures are those of whole runs.
-    fn is_guided(&self) -> bool {
-        false
+    fn search(&self) -> Search {
+        Search::Unguided
     }
 }
 

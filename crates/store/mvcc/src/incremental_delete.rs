@@ -1,4 +1,4 @@
-//! Writes that delete too many keys for one step: deletes, transactions and revocations.
+//! Writes that delete or return too many keys for one step: deletes, transactions and revocations.
 //!
 //! A long write makes the same changes in the same order as one that takes a single step, a *part*
 //! at a time, so the records and the digest are the same. All parts are entered at the next
@@ -7,8 +7,8 @@
 //! applied again.
 //!
 //! Each part is queued for the disk at once, so a long write cannot be rolled back. It therefore
-//! reads every record that its effect depends on before it begins. After that, damage can only
-//! delay its response.
+//! reads every record that its effect depends on before it begins, as a [`TxnPlan`] does in steps.
+//! After that, damage can only delay its response.
 
 use std::collections::VecDeque;
 
@@ -21,13 +21,16 @@ use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::keyspace::txn_writer::Writer;
 use crate::lease::{LeaseRevokeRequest, LeaseRevokeResponse};
-use crate::request::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
-use crate::response::{DeleteRangeResponse, ResponseOp, TxnResponse};
+use crate::range::WholeRange;
+use crate::request::{DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest};
+use crate::response::{DeleteRangeResponse, RangeResponse, ResponseOp, TxnResponse};
 use crate::response_limit::ResponseLimit;
 use crate::revision::LeaseId;
 use crate::revision_log::damage::Damage;
-use crate::txn::{assemble, execute_one, operations_of};
+use crate::txn::{assemble, execute_one};
+use crate::txn_plan::TxnPlan;
 use crate::validate::validate_delete_range;
+use crate::work_budget::Budget;
 use crate::work_meter::CHANGE_WORK;
 
 /// A request that may delete many keys.
@@ -38,6 +41,8 @@ pub enum Deletion<'a> {
     Range(&'a DeleteRangeRequest),
     /// A transaction.
     Txn(&'a TxnRequest),
+    /// A transaction whose plan is done.
+    Planned(&'a TxnPlan),
     /// The revocation of a lease.
     Revocation(&'a LeaseRevokeRequest),
 }
@@ -64,6 +69,8 @@ pub(crate) struct LongWrite {
     responses: Vec<ResponseOp>,
     /// The partial response of the delete in progress.
     deleted: DeleteRangeResponse,
+    /// The range in progress.
+    reading: Option<WholeRange>,
     response_limit: ResponseLimit,
     /// How many changes the parts so far have made.
     changes: u32,
@@ -96,11 +103,16 @@ impl LongWrite {
                 Kind::Range
             }
             Deletion::Txn(txn) => {
-                let (path, taken) = operations_of(keyspace, txn, disk)?;
-                for operation in taken {
-                    operations.push_back(resolve(keyspace, operation, disk)?);
+                let mut plan = TxnPlan::new(txn)?;
+                while !plan.is_done() {
+                    plan.advance(keyspace, disk, Budget::UNLIMITED)?;
                 }
-                Kind::Txn(txn.clone(), path)
+                return LongWrite::begin(keyspace, Deletion::Planned(&plan), disk, response_limit);
+            }
+            Deletion::Planned(plan) => {
+                let (txn, path, planned) = plan.to_parts();
+                operations.extend(planned);
+                Kind::Txn(txn, path)
             }
             Deletion::Revocation(revoke) => {
                 keyspace.check_revocation(revoke)?;
@@ -113,6 +125,7 @@ impl LongWrite {
             operations,
             responses: Vec::new(),
             deleted: DeleteRangeResponse::default(),
+            reading: None,
             response_limit,
             changes: 0,
             digest: keyspace.digest(),
@@ -180,8 +193,17 @@ impl LongWrite {
                 }
                 ResponseOp::DeleteRange(std::mem::take(&mut self.deleted))
             }
+            Some(RequestOp::Range(range)) if writer.response_limit.is_wanted() => {
+                let limit = writer.response_limit;
+                let read = self.reading.get_or_insert_with(|| WholeRange::new(range, limit));
+                let Some(response) = continue_range(read, range, writer, work)? else {
+                    return Ok(false);
+                };
+                ResponseOp::Range(response)
+            }
             Some(operation) => execute_one(writer, operation)?,
         };
+        self.reading = None;
         self.responses.push(response);
         self.operations.pop_front();
         Ok(self.operations.is_empty())
@@ -223,12 +245,30 @@ impl LongWrite {
     }
 }
 
+/// Reads for about `work` units. Returns the response after the last step.
+fn continue_range(
+    read: &mut WholeRange,
+    request: &RangeRequest,
+    writer: &mut Writer<'_>,
+    work: u64,
+) -> Result<Option<RangeResponse>, Damage> {
+    let step = (writer.revision(), Budget::new(writer.keyspace, work));
+    match read.step(writer.keyspace, request, step, writer.disk, &mut writer.response_limit) {
+        Ok(response) => Ok(response),
+        Err(Failure::Damaged(damage)) => Err(damage),
+        // The transaction continues without building a response.
+        Err(Failure::TooLarge) => Ok(Some(RangeResponse::default())),
+        Err(Failure::Refused(_)) => unreachable!("the range's revision was checked"),
+    }
+}
+
 /// Whether a deletion takes more work than is `left`. Subtracts the work of ranges that fit.
 pub(crate) fn exceeds(keyspace: &Keyspace, deletion: Deletion<'_>, left: &mut u64) -> bool {
     match deletion {
         Deletion::Range(delete) => {
             keyspace.index().cut(KeyRange::new(&delete.key, &delete.range_end), left).is_some()
         }
+        Deletion::Planned(_) => true,
         Deletion::Txn(txn) => {
             txn.success.iter().chain(&txn.failure).any(|operation| match operation {
                 RequestOp::DeleteRange(delete) => exceeds(keyspace, Deletion::Range(delete), left),
@@ -253,27 +293,4 @@ fn first_keys(keyspace: &Keyspace, id: LeaseId, work: u64) -> impl Iterator<Item
         left = left.saturating_sub(CHANGE_WORK + bytes);
         fits
     })
-}
-
-/// Replaces a put's `ignore_value` and `ignore_lease` by the key's current value and lease. No
-/// earlier operation of a valid transaction changes that key.
-fn resolve(
-    keyspace: &Keyspace,
-    operation: &RequestOp,
-    disk: &dyn Disk,
-) -> Result<RequestOp, Damage> {
-    match operation {
-        RequestOp::Put(put) if put.ignore_value || put.ignore_lease => {
-            let newest = keyspace.index().newest(&put.key).expect("the put was checked");
-            let kept = keyspace.log().get_needed(newest, put.ignore_value, disk)?.kv;
-            Ok(RequestOp::Put(PutRequest {
-                value: if put.ignore_value { kept.value } else { put.value.clone() },
-                lease: if put.ignore_lease { kept.lease } else { put.lease },
-                ignore_value: false,
-                ignore_lease: false,
-                ..put.clone()
-            }))
-        }
-        _ => Ok(operation.clone()),
-    }
 }

@@ -22,7 +22,8 @@
 //! | --- | --- |
 //! | `watch`, `scrub` | watchers and scrubbers, which only read a store |
 //! | `store` | the public interface, which delegates to the modules below; scans, hashes, exports |
-//! | `range`, `txn`, `incremental_delete` | the execution of reads, transactions and large deletes |
+//! | `txn_plan`, `incremental_delete` | writes that take several steps |
+//! | `range`, `txn`, `txn_branches` | the execution of reads and transactions |
 //! | `compaction` | sweeps of the index, merges of segments, and the pins that delay them |
 //! | `repair`, [`inspect`] | the repair of damaged files, and their offline survey |
 //! | `snapshot`, [`manifest`] | opening, receiving and retaining the files of a checkpoint |
@@ -57,6 +58,8 @@ mod snapshot;
 mod store;
 mod store_hash_function;
 mod txn;
+mod txn_branches;
+mod txn_plan;
 mod validate;
 mod watch;
 mod work_budget;
@@ -98,6 +101,7 @@ pub use store::history_export::{Change, HistoryPart, HistoryReader};
 pub use store::incremental_scan::{Scan, ScanPart};
 pub use store::reads::Reader;
 pub use store::writes::Applier;
+pub use txn_plan::TxnPlan;
 pub use validate::{
     DEFAULT_MAX_TXN_OPERATIONS, MAX_TXN_DEPTH, validate_delete_range, validate_operations,
     validate_put, validate_range, validate_txn,

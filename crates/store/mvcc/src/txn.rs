@@ -45,24 +45,6 @@ pub(crate) fn apply_txn(
     })
 }
 
-/// Decides and checks a transaction. Returns its branches, and the operations that will run,
-/// with nested transactions flattened.
-pub(crate) fn operations_of<'r>(
-    keyspace: &Keyspace,
-    request: &'r TxnRequest,
-    disk: &dyn Disk,
-) -> Result<(BranchPath, Vec<&'r RequestOp>), Failure> {
-    validate_applied_txn(request)?;
-    let (mut path, mut operations) = (BranchPath::new(), Vec::new());
-    decide(keyspace, request, &mut path, disk)?;
-    check(keyspace, request, &mut path.iter())?;
-    assemble(request, &mut path.iter(), &mut |operation| {
-        operations.push(operation);
-        Ok(ResponseOp::Range(RangeResponse::default()))
-    })?;
-    Ok((path, operations))
-}
-
 fn decide(
     keyspace: &Keyspace,
     request: &TxnRequest,
@@ -111,7 +93,7 @@ fn condition_holds(
     Ok(!needs_value && compare(condition, &KeyValue::default()))
 }
 
-fn check(
+pub(crate) fn check(
     keyspace: &Keyspace,
     request: &TxnRequest,
     path: &mut slice::Iter<'_, bool>,

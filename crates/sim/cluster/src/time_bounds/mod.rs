@@ -145,10 +145,8 @@ impl Monitor {
         let is_reading = self.disk.is_reading(|reader| reader == Reader::Apply);
         let Monitor { clock, messages, .. } = self;
         let (timer, is_damaged) = (self.timer.take(), member.damage().next().is_some());
-        let is_blocked = is_damaged
-            || is_reading
-            || member.store().is_in_long_write()
-            || member.is_receiving_snapshot();
+        let is_blocked =
+            is_damaged || is_reading || member.is_in_long_entry() || member.is_receiving_snapshot();
         if std::mem::replace(&mut self.is_blocked, is_blocked) || is_blocked {
             self.blocked_at = clock.now;
         }

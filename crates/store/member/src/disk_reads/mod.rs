@@ -15,8 +15,7 @@
 //!
 //! # Limits
 //! The reads of a start, and of the repair of a member without peers, still stop the member. A
-//! write that needs an old record delays all later entries, and keeps all that it has read until it
-//! is applied.
+//! write that needs an old record delays all later entries.
 
 mod attempt;
 mod shelf;
@@ -197,7 +196,7 @@ impl DiskReads {
 impl Deferred {
     fn wait(&mut self, reader: Reader, mut shelf: Shelf, lacking: BTreeSet<DiskRead>) {
         // These repeat their work from its beginning, and so need all of their results again.
-        if !matches!(reader, Reader::Apply | Reader::Watches(_) | Reader::Repair) {
+        if !matches!(reader, Reader::Watches(_) | Reader::Repair) {
             shelf.trim();
         }
         self.shelves.insert(reader, shelf);

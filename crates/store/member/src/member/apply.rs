@@ -1,12 +1,15 @@
 //! Applies committed entries to the store, and to the state that is replicated beside it.
 //!
 //! A step applies entries until its budget is spent. An entry that deletes more keys than fit a
-//! step becomes a long write of the store, and counts as applied once that has ended.
+//! step becomes a long write of the store, and counts as applied once that has ended. So does a
+//! transaction that reads too much, or that the disk keeps interrupting. It is planned first, in
+//! steps as well.
 //!
 //! A member applies only what is on its own disk, and answers with its durable term. So it never
 //! shows a state that it could forget.
 
-use quorate_mvcc::{Budget, Damage, Deleted, Deletion, Failure, LeaseGrantRequest};
+use bytes::Bytes;
+use quorate_mvcc::{Budget, Damage, Deleted, Deletion, Failure, LeaseGrantRequest, TxnPlan};
 use quorate_raft::{EntryRange, LogIndex, NodeId};
 use quorate_vfs::Disk;
 
@@ -23,6 +26,21 @@ use crate::state::AppliedState;
 
 /// The work of decoding and answering an entry, besides what the store does for it.
 const ENTRY_WORK: u64 = 512;
+
+/// An entry in one step starts over after each batch of reads, so after this many it goes on in
+/// steps. Most that need the disk at all get by with one or two.
+const MAX_RESTARTS: u32 = 4;
+
+/// An entry that the member has begun to apply. All entries before it are applied, so what it has
+/// learned of the store holds until it ends.
+#[derive(Debug)]
+pub(super) struct BegunEntry {
+    index: LogIndex,
+    header: Header,
+    request: Request,
+    pub(super) read_batches: u32,
+    plan: Option<TxnPlan>,
+}
 
 /// Why an entry is not applied yet.
 enum Delay {
@@ -42,6 +60,13 @@ impl From<Damage> for Delay {
 }
 
 impl Member {
+    /// Whether the next entry takes several steps, and has had its first.
+    #[must_use]
+    pub fn is_in_long_entry(&self) -> bool {
+        let is_planned = |entry: &BegunEntry| entry.index > self.applied() && entry.plan.is_some();
+        self.store().is_in_long_write() || self.begun.as_ref().is_some_and(is_planned)
+    }
+
     /// Applies committed entries and snapshots for one step, as far as the store can be read.
     pub(super) fn apply_committed(&mut self, disk: &dyn Disk) {
         let budget = self.core.budget();
@@ -136,11 +161,10 @@ impl Member {
                 self.core.state.applied = index;
                 continue;
             }
-            let (header, request) = codec::decode(&entry.payload).unwrap_or_else(|error| {
-                panic!("committed entry {index} cannot be decoded: {error}")
-            });
-            self.core.state.past.note_request(header.id);
-            let result = self.attempt_request(index, &header, &request, disk)?;
+            let begun = self.begun.take().filter(|begun| begun.index == index);
+            let begun = begun.unwrap_or_else(|| BegunEntry::decode(index, &entry.payload));
+            self.core.state.past.note_request(begun.header.id);
+            let (BegunEntry { header, request, .. }, result) = self.attempt_request(begun, disk)?;
             *needed_space |= request.needs_space();
             self.core.state.applied = index;
             if request.may_end_read_access() {
@@ -162,20 +186,25 @@ impl Member {
         Ok(())
     }
 
+    /// Keeps the entry if it has to wait.
     fn attempt_request(
         &mut self,
-        index: LogIndex,
-        header: &Header,
-        request: &Request,
+        mut entry: BegunEntry,
         disk: &dyn Disk,
-    ) -> Result<Result<ResponseBody, Error>, Delay> {
+    ) -> Result<(BegunEntry, Result<ResponseBody, Error>), Delay> {
         let attempt = self.core.disk_reads.attempt(Reader::Apply, disk);
-        let result = self.apply_request(index, header, request, &attempt);
+        let result = self.apply_request(&mut entry, &attempt);
         if matches!(result, Err(Delay::Damage(_))) {
             attempt.0.note_damage();
         }
         self.core.disk_reads.finish(attempt);
-        result
+        match result {
+            Ok(result) => Ok((entry, result)),
+            Err(delay) => {
+                self.begun = Some(entry);
+                Err(delay)
+            }
+        }
     }
 
     /// Every member applies or refuses an entry alike. It builds the response only if a client
@@ -183,13 +212,16 @@ impl Member {
     /// compacted it away.
     fn apply_request(
         &mut self,
-        index: LogIndex,
-        header: &Header,
-        request: &Request,
+        entry: &mut BegunEntry,
         disk: &dyn Disk,
     ) -> Result<Result<ResponseBody, Error>, Delay> {
+        let &mut BegunEntry { index, ref header, ref request, read_batches, ref mut plan } = entry;
         if self.core.state.store.is_in_long_write() {
             return self.continue_long_write(header, request, disk);
+        }
+        let max_bytes = self.core.config.max_answer_bytes;
+        if let Some(plan) = plan {
+            return self.continue_plan(plan, max_bytes, disk);
         }
         let Member { core, requests, .. } = self;
         let is_awaited =
@@ -209,8 +241,17 @@ impl Member {
                 let configuration = core.consensus.raft.view().configuration;
                 Ok(applied.map(|()| core.state.members(configuration)))
             }
+            Request::Txn(txn)
+                if read_batches >= MAX_RESTARTS
+                    || !core.state.store.txn_fits(txn, core.step_limit) =>
+            {
+                match TxnPlan::new(txn) {
+                    Ok(begun) => *plan = Some(begun),
+                    Err(refused) => return Ok(Err(refused.into())),
+                }
+                Err(Delay::NextStep)
+            }
             request => {
-                let max_bytes = core.config.max_answer_bytes;
                 let store = &mut core.state.store;
                 if let Some(deletion) = deletion(request)
                     && store.is_long(deletion, core.step_limit)
@@ -228,6 +269,24 @@ impl Member {
                 }
                 Ok(refusal(result, Error::AnswerTooLarge { took_effect: true })?)
             }
+        }
+    }
+
+    /// Takes a step of a transaction's plan. Its long write begins after the last.
+    fn continue_plan(
+        &mut self,
+        plan: &mut TxnPlan,
+        max_answer_bytes: u64,
+        disk: &dyn Disk,
+    ) -> Result<Result<ResponseBody, Error>, Delay> {
+        let mut stepped = plan.step(self.store(), disk, self.core.budget());
+        if stepped.is_ok() && plan.is_done() {
+            let mut store = self.core.state.store.applier(disk).answering_within(max_answer_bytes);
+            stepped = store.begin_long_write(Deletion::Planned(plan));
+        }
+        match refusal(stepped, Error::AnswerTooLarge { took_effect: false })? {
+            Ok(()) => Err(Delay::NextStep),
+            Err(refused) => Ok(Err(refused)),
         }
     }
 
@@ -276,6 +335,14 @@ impl Member {
             let members = core.state.members(configuration);
             self.reply(token, Ok(members));
         }
+    }
+}
+
+impl BegunEntry {
+    fn decode(index: LogIndex, payload: &Bytes) -> BegunEntry {
+        let (header, request) = codec::decode(payload)
+            .unwrap_or_else(|error| panic!("committed entry {index} cannot be decoded: {error}"));
+        BegunEntry { index, header, request, read_batches: 0, plan: None }
     }
 }
 

@@ -28,7 +28,8 @@ impl Member {
     pub(super) fn wake(&mut self, reader: Reader, disk: &dyn Disk) {
         let Member { core, actions, snapshots, maintenance, .. } = self;
         match reader {
-            Reader::Apply | Reader::Driver(_) => {}
+            Reader::Apply => self.begun.iter_mut().for_each(|entry| entry.read_batches += 1),
+            Reader::Driver(_) => {}
             Reader::Client(token) => self.continue_after_reads(token, disk),
             Reader::Watches(position) => self.watches.resume(position, core, actions, disk),
             Reader::Hash | Reader::Merge | Reader::Load | Reader::Replace => {

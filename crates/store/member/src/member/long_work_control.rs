@@ -2,7 +2,6 @@
 //!
 //! # Limits
 //! Some work takes one step however large it is, and the member sends no heartbeats meanwhile:
-//! - the comparisons of a writing transaction, and each range in it;
 //! - one revision's events for a watcher that is behind, or that began during a large delete. Other
 //!   watchers collect them in steps, but hold them all in memory and get them at once;
 //! - listing all leases or a lease's keys, and checking the permissions for those keys;

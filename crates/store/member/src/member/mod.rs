@@ -23,6 +23,7 @@ use quorate_mvcc::{Store, Watches};
 use quorate_raft::{Body, LogIndex, NodeId, Raft, RaftEvent, TimerKind};
 use quorate_vfs::Disk;
 
+use self::apply::BegunEntry;
 use crate::action_queue::{Action, Actions};
 use crate::api::disk_reads::Reader;
 use crate::api::inputs_and_outputs::{
@@ -75,6 +76,8 @@ pub struct Member {
     pub(crate) core: Core,
     /// Client requests that have no answer yet.
     pub(crate) requests: PendingRequests,
+    /// The entry at which applying has stopped, unless a snapshot has replaced it since.
+    begun: Option<BegunEntry>,
     leases: Leases,
     renewals: RenewalStreams,
     watches: WatchStreams,
@@ -137,6 +140,7 @@ impl Member {
         let read_lease = ReadLease::new(config.election_timeout_ns, config.clock_drift_ppm);
         let mut member = Member {
             requests: PendingRequests::new(first),
+            begun: None,
             leases: Leases::new(Lessor::new(&config), first),
             renewals: RenewalStreams::default(),
             watches: WatchStreams::new(Watches::new(config.watches, &store)),

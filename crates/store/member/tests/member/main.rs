@@ -21,6 +21,7 @@ mod large_reads;
 mod leases;
 mod local_log_repair;
 mod locks_and_elections;
+mod long_transactions;
 mod member_list;
 mod membership_changes;
 mod ordering_guarantees;

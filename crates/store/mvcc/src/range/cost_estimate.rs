@@ -31,8 +31,18 @@ impl Estimate<'_> {
         request.success.iter().chain(&request.failure).try_for_each(|operation| match operation {
             RequestOp::Range(range) => self.range(range),
             RequestOp::Txn(nested) => self.txn(nested),
+            RequestOp::Put(put) if put.prev_kv || put.ignore_value || put.ignore_lease => {
+                self.records(KeyRange::Key(&put.key))
+            }
+            RequestOp::DeleteRange(delete) if delete.prev_kv => {
+                self.records(KeyRange::new(&delete.key, &delete.range_end))
+            }
             RequestOp::Put(_) | RequestOp::DeleteRange(_) => Some(()),
         })
+    }
+
+    fn records(&mut self, range: KeyRange<'_>) -> Option<()> {
+        self.walk((range, self.keyspace.current()), false, u64::MAX, record_work)
     }
 
     fn range(&mut self, request: &RangeRequest) -> Option<()> {

@@ -50,20 +50,55 @@ pub(crate) fn read_range(
     disk: &dyn Disk,
     response_limit: &mut ResponseLimit,
 ) -> Result<RangeResponse, Failure> {
-    let at = keyspace.readable_revision(request.revision, current)?;
-    let view = View { keyspace, disk, at, budget: Budget::UNLIMITED };
-    let mut read =
-        RangeRead::new(request, response_limit.remaining().expect("the response is wanted"));
-    let mut output = Output::new(u64::MAX, None);
-    while !read.is_done() {
-        read.step(request, view, response_limit, &mut output)?;
-        // Further passes over the range would all fall into this one step.
-        if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
+    let mut read = WholeRange::new(request, *response_limit);
+    loop {
+        let step = (current, Budget::UNLIMITED);
+        if let Some(response) = read.step(keyspace, request, step, disk, response_limit)? {
+            return Ok(response);
+        }
+    }
+}
+
+/// A range whose keys are gathered into one response.
+#[derive(Clone, Debug)]
+pub(crate) struct WholeRange {
+    read: RangeRead,
+    output: Output,
+}
+
+impl WholeRange {
+    /// `response_limit` must want a response.
+    pub(crate) fn new(request: &RangeRequest, response_limit: ResponseLimit) -> WholeRange {
+        let sort_bytes = response_limit.remaining().expect("the response is wanted");
+        WholeRange {
+            read: RangeRead::new(request, sort_bytes),
+            output: Output::new(u64::MAX, None),
+        }
+    }
+
+    /// A step of [`read_range`], which can be repeated after damage. The last one returns the
+    /// response.
+    pub(crate) fn step(
+        &mut self,
+        keyspace: &Keyspace,
+        request: &RangeRequest,
+        (current, budget): (Revision, Budget),
+        disk: &dyn Disk,
+        response_limit: &mut ResponseLimit,
+    ) -> Result<Option<RangeResponse>, Failure> {
+        let at = keyspace.readable_revision(request.revision, current)?;
+        let view = View { keyspace, disk, at, budget };
+        self.read.step(request, view, response_limit, &mut self.output)?;
+        // Further passes over the range would make its work quadratic.
+        if matches!(&self.read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
             *response_limit = ResponseLimit::TooLarge;
             return Err(Failure::TooLarge);
         }
+        Ok(self.read.is_done().then(|| RangeResponse {
+            kvs: std::mem::take(&mut self.output.kvs),
+            ..self.read.outline(current)
+        }))
     }
-    Ok(RangeResponse { kvs: output.kvs, ..read.outline(current) })
 }
 
 /// Whether the previous key-values of a delete exceed `bytes`.
@@ -83,6 +118,7 @@ pub(crate) fn prev_kvs_exceed(
 pub type KeySize = fn(&KeyValue, usize) -> u64;
 
 /// Takes the keys that a step finds.
+#[derive(Clone, Debug)]
 pub(crate) struct Output {
     pub(crate) kvs: Vec<KeyValue>,
     /// How much memory further keys may take.

@@ -10,14 +10,15 @@ use quorate_vfs::Disk;
 
 use crate::compaction::pinned_revisions::Pin;
 use crate::error::{Error, Failure};
-use crate::range::revision_view::{RemainingKeys, View, WalkControl};
+use crate::range::revision_view::View;
 use crate::range::{KeySize, Output, RangeRead};
-use crate::request::{CompareTarget, RangeRequest, RequestOp, SortTarget, TxnRequest};
+use crate::request::{RangeRequest, RequestOp, SortTarget};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
 use crate::response_limit::ResponseLimit;
 use crate::revision::Revision;
 use crate::store::Store;
-use crate::txn::{branch, compare};
+use crate::txn::branch;
+use crate::txn_branches::Branches;
 use crate::work_budget::Budget;
 use crate::work_meter::KEY_WORK;
 
@@ -30,13 +31,7 @@ pub struct Scan {
     revision: Revision,
     /// Pins the store's last compaction at that time.
     pin: Pin,
-    /// A stack of the operations that are not decided yet.
-    undecided: Vec<RequestOp>,
-    /// How many conditions of the top transaction have held, and whether the next condition has
-    /// found a key.
-    conditions: (usize, bool),
-    /// The branches that transactions take, the outer one first.
-    path: Vec<bool>,
+    branches: Branches,
     /// The ranges in these branches, in the order of the response.
     ranges: Vec<RangeRequest>,
     /// The responses of the finished ranges, without their keys.
@@ -72,12 +67,10 @@ impl ScanPart {
 impl Scan {
     pub(super) fn new(request: RequestOp, revision: Revision, pin: Pin) -> Scan {
         Scan {
-            undecided: vec![request.clone()],
+            branches: Branches::of(request.clone()),
             request,
             revision,
             pin,
-            conditions: (0, false),
-            path: Vec::new(),
             ranges: Vec::new(),
             outlines: Vec::new(),
             reading: None,
@@ -142,7 +135,7 @@ impl Scan {
     /// Whether all keys were returned.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.undecided.is_empty() && self.outlines.len() == self.ranges.len()
+        self.branches.is_done() && self.outlines.len() == self.ranges.len()
     }
 
     /// Whether the store can still serve the scan. This can be false only if the store is in
@@ -185,7 +178,7 @@ impl Scan {
         while !self.is_done() {
             // Operations that meet no key take time as well.
             store.count_work(KEY_WORK);
-            if self.undecided.is_empty() {
+            if self.branches.is_done() {
                 self.read(store, view, &mut output, parts)?
             } else {
                 self.decide(view)?
@@ -200,32 +193,20 @@ impl Scan {
 
     /// Decides or checks the next operation. No key is returned before all are decided.
     fn decide(&mut self, view: View<'_>) -> Result<(), Failure> {
-        let holds = match self.undecided.last_mut() {
-            Some(RequestOp::Txn(txn)) => {
-                match evaluate_conditions(txn, &mut self.conditions, view)? {
-                    Some(holds) => holds,
-                    None => return Ok(()),
-                }
-            }
-            Some(RequestOp::Range(range)) => match range.revision {
+        if let Some(RequestOp::Range(range)) = self.branches.peek() {
+            match range.revision {
                 Some(at) if at > self.revision => return Err(Error::FutureRevision.into()),
                 Some(at) if at < self.pin.revision() => return Err(Error::Compacted.into()),
-                _ => true,
-            },
-            _ => panic!("a scan writes nothing"),
-        };
-        match self.undecided.pop() {
-            Some(RequestOp::Txn(txn)) => {
-                self.path.push(holds);
-                self.conditions = (0, false);
-                let branch = if holds { txn.success } else { txn.failure };
-                self.undecided.extend(branch.into_iter().rev());
+                _ => {}
             }
+        }
+        match self.branches.step(view)? {
+            None => {}
             Some(RequestOp::Range(range)) => {
                 self.ranges.push(range);
                 self.sizes.push(0);
             }
-            _ => unreachable!("it was one of these just now"),
+            Some(_) => panic!("a scan writes nothing"),
         }
         Ok(())
     }
@@ -265,38 +246,11 @@ impl Scan {
         assert!(self.is_done(), "only a scan that is done has a response");
         let mut ranges = self.outlines.clone();
         parts.into_iter().for_each(|part| ranges[part.range].kvs.extend(part.kvs));
-        match respond(&self.request, &mut self.path.iter(), &mut ranges.into_iter()) {
+        match respond(&self.request, &mut self.branches.path().iter(), &mut ranges.into_iter()) {
             ResponseOp::Txn(txn) => ResponseOp::Txn(TxnResponse { revision: self.revision, ..txn }),
             range => range,
         }
     }
-}
-
-/// Continues to evaluate a transaction's conditions, and removes the compared keys from their
-/// ranges. Returns whether all hold, once that is known.
-fn evaluate_conditions(
-    txn: &mut TxnRequest,
-    (held, has_key): &mut (usize, bool),
-    view: View<'_>,
-) -> Result<Option<bool>, Failure> {
-    let Some(condition) = txn.compare.get_mut(*held) else { return Ok(Some(true)) };
-    let needs_value = matches!(condition.target, CompareTarget::Value(_));
-    let keys = RemainingKeys { key: condition.key.clone(), range_end: condition.range_end.clone() };
-    let mut holds = true;
-    let rest = view.visit(&keys, false, |found| {
-        let record = view.keyspace.log().get_needed(found.location(), needs_value, view.disk)?;
-        (*has_key, holds) = (true, compare(condition, &record.kv));
-        Ok(if holds { WalkControl::CONTINUE } else { WalkControl::Stop })
-    })?;
-    if let Some(rest) = rest {
-        condition.key = rest.key;
-        return Ok(None);
-    }
-    if !std::mem::take(has_key) {
-        holds = !needs_value && compare(condition, &KeyValue::default());
-    }
-    *held += 1;
-    Ok((!holds).then_some(false))
 }
 
 fn respond(

@@ -59,8 +59,8 @@ impl Store {
         cost_estimate::range_fits(&self.keyspace, request, work)
     }
 
-    /// Like [`range_fits`](Store::range_fits), for the conditions and ranges in all branches of a
-    /// transaction.
+    /// Like [`range_fits`](Store::range_fits), for the conditions, ranges and previous values in
+    /// all branches of a transaction.
     #[must_use]
     pub fn txn_fits(&self, request: &TxnRequest, work: u64) -> bool {
         cost_estimate::txn_fits(&self.keyspace, request, work)

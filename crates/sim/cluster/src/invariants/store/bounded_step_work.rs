@@ -54,15 +54,12 @@ impl Invariant for BoundedSteps {
 
         // Only a step's last entry may exceed the budget. It is applied, or blocked by damage.
         let last = || {
-            Some(
-                operations_at(member, member.applied())?
-                    + operations_at(member, member.applied().next())?,
-            )
+            operations_at(member, member.applied()) + operations_at(member, member.applied().next())
         };
         self.judge(run.member(), activity.work, activity.timer, || {
             let lists_keys =
                 matches!(activity.request(), Some(Request::DeleteRange(it)) if it.prev_kv);
-            let operations = last().filter(|_| !catches_up && !lists_keys);
+            let operations = (!catches_up && !lists_keys).then(last);
             run.shadow.exceptions.allow(Exception::IndivisibleWork, operations != Some(0));
             operations
         })
@@ -104,23 +101,20 @@ impl BoundedSteps {
     }
 }
 
-/// The number of comparisons and operations of an entry's transaction; `None` if it reads a range
-/// of keys.
-fn operations_at(member: &Member, index: LogIndex) -> Option<u64> {
+/// The number of operations of an entry's transaction. Small puts are not divided.
+fn operations_at(member: &Member, index: LogIndex) -> u64 {
     let entry = member.entry(index).filter(|entry| entry.kind == EntryKind::Request);
     let request = entry.and_then(|entry| InternalRaftRequest::decode(&entry.payload[..]).ok());
-    request.and_then(|request| request.txn).map_or(Some(0), |txn| operations_of(&txn))
+    request.and_then(|request| request.txn).map_or(0, |txn| operations_of(&txn))
 }
 
-fn operations_of(txn: &TxnRequest) -> Option<u64> {
-    let comparisons = txn.compare.iter().map(|compare| compare.range_end.is_empty().then_some(1));
+fn operations_of(txn: &TxnRequest) -> u64 {
     let operations =
         txn.success.iter().chain(&txn.failure).map(|operation| match &operation.request {
             Some(Operation::RequestTxn(nested)) => operations_of(nested),
-            Some(Operation::RequestRange(range)) => range.range_end.is_empty().then_some(1),
-            _ => Some(1),
+            _ => 1,
         });
-    comparisons.chain(operations).sum()
+    operations.sum()
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use quorate_mvcc::{
     Deletion, EventKind, GrantNumber, KEY_WORK, LeaseRevokeRequest, RangeRequest, RequestOp,
     ResponseOp, Store, TxnRequest,
 };
+use quorate_mvcc_reference::Part;
 use quorate_vfs::MemDisk;
 
 use super::StoreDrill;
@@ -29,6 +30,9 @@ impl StoreDrill {
         // A part may also pass keys that are deleted already.
         let all_work = deletion_work(events) + next as u64 * KEY_WORK;
         let operations = request.parts().len().max(1) as u64;
+        let ranges = request.parts().iter().filter(|it| matches!(it, Part::Range(_))).count();
+        let reading_work = (ranges * model.events.len()) as u64
+            * (CHANGE_WORK + model.largest_bytes).min(work.max(KEY_WORK));
         if store.is_long(deletion(&request), work) && expected.is_ok() {
             at_most("short-write-counts-as-long", work, SLACK * all_work)?;
         } else {
@@ -39,7 +43,7 @@ impl StoreDrill {
             return same("answer-in-parts", Err(failure), expected);
         }
         let mut is_answered = true;
-        for _ in 0..SLACK * (operations + all_work / work.max(KEY_WORK)) {
+        for _ in 0..SLACK * (operations + (all_work + reading_work) / work.max(KEY_WORK)) {
             if let Some(answer) = self.write_part(work, is_answered, &mut next)? {
                 if is_answered {
                     same("answer-in-parts", &Ok(answer), &expected)?;

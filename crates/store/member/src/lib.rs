@@ -26,11 +26,13 @@
 //! | `member` | [`Member`]: dispatches inputs, applies entries, carries out actions |
 //! | `recovery` | [`Member::start`], and its [`RecoveryPreview`] |
 //! | `backup_and_restore` | reads a backup from a member, and founds a member from one |
+//! | [`budgets`] | what clients may hold: unread answers, logins, idle connections |
 //! | [`recipes`] | locks and elections, which clients build from several requests |
 
 mod action_queue;
 mod api;
 mod backup_and_restore;
+pub mod budgets;
 mod codec;
 mod config;
 mod consensus;

@@ -79,6 +79,7 @@ pub use lease::{
 pub use manifest::{Manifest, ManifestError};
 pub use options::StoreOptions;
 pub use range::KeySize;
+pub use range::answer_estimate::AnswerEstimate;
 pub use repair::RepairError;
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,
@@ -88,6 +89,7 @@ pub use response::{
     CompactResponse, DeleteRangeResponse, KeyValue, KvHash, PutResponse, RangeResponse, ResponseOp,
     TxnResponse,
 };
+pub use response_limit::kv_bytes;
 pub use revision::{LeaseId, Revision};
 pub use revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
 pub use revision_log::segment::{Extent, SegmentId, SegmentInfo, SegmentUse};

@@ -53,6 +53,7 @@ impl ResponseLimit {
 pub(crate) const KEY_VALUE_BYTES: u64 = size_of::<KeyValue>() as u64;
 
 /// The size of a key in a response.
-pub(crate) fn kv_bytes(kv: &KeyValue) -> u64 {
+#[must_use]
+pub fn kv_bytes(kv: &KeyValue) -> u64 {
     KEY_VALUE_BYTES + (kv.key.len() + kv.value.len()) as u64
 }

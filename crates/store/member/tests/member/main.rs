@@ -4,6 +4,7 @@ mod alarms;
 mod auth;
 mod auto_compaction;
 mod bounded_step_work;
+mod budgets;
 mod catching_up;
 mod cluster_harness;
 mod crash_points;

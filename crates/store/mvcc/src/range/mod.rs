@@ -9,6 +9,7 @@
 //! Between its steps a read holds keys, never index positions or locations, because the store may
 //! change. An immediate read takes the same steps with an unlimited budget.
 
+pub(crate) mod answer_estimate;
 pub(crate) mod cost_estimate;
 pub(crate) mod revision_view;
 mod sort;

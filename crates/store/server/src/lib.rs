@@ -16,8 +16,8 @@
 //! `peer/service` and `peer/link` run on the driver's thread, between its turns; a connection
 //! at the peer port stays on a thread for strangers until a member has greeted on it. The driver
 //! never waits for a disk, a peer or a client. While the disk is busy, writes accumulate at the
-//! member and form the next batch. The driver holds back no input and changes no message, so the
-//! simulator runs each policy that the server has.
+//! member and form the next batch. The driver changes no message, and holds back only the requests
+//! for whose answers the member's budget has no memory.
 //!
 //! # Modules
 //! The main modules, each of which imports only later ones:

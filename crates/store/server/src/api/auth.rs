@@ -12,9 +12,10 @@ use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::{Request, Response, Status};
 
+use super::password_hashers::PasswordHashers;
 use super::{Api, Caller, error_codes, wrong_kind};
 use crate::credentials;
-use crate::member_channel::Refusal;
+use crate::member_channel::{CallAccount, Refusal};
 use crate::net::Signer;
 use crate::net::stubs::etcdserverpb::auth_server::Auth;
 
@@ -27,6 +28,7 @@ pub(crate) struct AuthService {
     /// Signs tokens, if the members do not issue tokens of their own.
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) bcrypt_cost: u32,
+    pub(crate) hashers: Arc<PasswordHashers>,
 }
 
 impl AuthService {
@@ -59,36 +61,25 @@ impl AuthService {
         let (header, _) = self.call_as(&caller, to_change(request.into_inner())).await?;
         Ok(Some(header))
     }
+
+    /// The hash of a new password. A hash that the client sends is used as it is.
+    async fn hash(
+        &self,
+        password: String,
+        hashed: String,
+        call: Option<&CallAccount>,
+    ) -> Result<String, Status> {
+        if !hashed.is_empty() {
+            return Ok(hashed);
+        }
+        let salt: [u8; 16] = rand::random();
+        let cost = self.bcrypt_cost;
+        self.hashers.run(call, move || credentials::hash(&password, salt, cost)).await?
+    }
 }
 
 fn refused(error: AuthError) -> Status {
     Refusal::Member(Error::Auth(error)).into()
-}
-
-/// Keeps password hashing, which takes tenths of a second, off the threads that serve clients.
-async fn run_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Status> {
-    let done = crate::net::spawn_blocking(work).await;
-    done.map_err(|_| Status::internal("the task that hashes the password has failed"))
-}
-
-/// The hash of a password. `None` if the user has no password; a hash that the client sends is used
-/// as it is.
-async fn hash(
-    password: String,
-    hashed: String,
-    has_none: bool,
-    cost: u32,
-) -> Result<Option<String>, Status> {
-    if has_none {
-        return Ok(None);
-    }
-    if !hashed.is_empty() {
-        return Ok(Some(hashed));
-    }
-    let salt: [u8; 16] = rand::random();
-    run_blocking(move || credentials::hash(&password, salt, cost)).await?.map(Some)
 }
 
 #[tonic::async_trait]
@@ -98,6 +89,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthenticateRequest>,
     ) -> Result<Response<pb::AuthenticateResponse>, Status> {
         let caller = Caller { token: None, ..Caller::of(request.metadata()) };
+        let call = request.extensions().get::<CallAccount>().cloned();
         let pb::AuthenticateRequest { name, password } = request.into_inner();
         for _ in 0..MAX_LOGIN_ATTEMPTS {
             let known = self.call_as(&caller, AuthRequest::Password { name: name.clone() }).await?;
@@ -106,7 +98,8 @@ impl Auth for AuthService {
             };
             let hash = hash.ok_or_else(|| refused(AuthError::AuthenticationFailed))?;
             let password = password.clone();
-            if !run_blocking(move || credentials::verify(&password, &hash)).await? {
+            let verify = move || credentials::verify(&password, &hash);
+            if !self.hashers.run(call.as_ref(), verify).await? {
                 return Err(refused(AuthError::AuthenticationFailed));
             }
             if let Some(signer) = &self.signer {
@@ -147,10 +140,13 @@ impl Auth for AuthService {
         request: Request<pb::AuthUserAddRequest>,
     ) -> Result<Response<pb::AuthUserAddResponse>, Status> {
         let caller = Caller::of(request.metadata());
+        let call = request.extensions().get::<CallAccount>().cloned();
         let pb::AuthUserAddRequest { name, password, options, hashed_password } =
             request.into_inner();
-        let has_none = options.is_some_and(|options| options.no_password);
-        let password = hash(password, hashed_password, has_none, self.bcrypt_cost).await?;
+        let password = match options.is_some_and(|options| options.no_password) {
+            true => None,
+            false => Some(self.hash(password, hashed_password, call.as_ref()).await?),
+        };
         let (header, _) = self.call_as(&caller, AuthRequest::UserAdd { name, password }).await?;
         Ok(Response::new(pb::AuthUserAddResponse { header: Some(header) }))
     }
@@ -160,10 +156,10 @@ impl Auth for AuthService {
         request: Request<pb::AuthUserChangePasswordRequest>,
     ) -> Result<Response<pb::AuthUserChangePasswordResponse>, Status> {
         let caller = Caller::of(request.metadata());
+        let call = request.extensions().get::<CallAccount>().cloned();
         let pb::AuthUserChangePasswordRequest { name, password, hashed_password } =
             request.into_inner();
-        let password =
-            hash(password, hashed_password, false, self.bcrypt_cost).await?.unwrap_or_default();
+        let password = self.hash(password, hashed_password, call.as_ref()).await?;
         let change = AuthRequest::UserChangePassword { name, password };
         let (header, _) = self.call_as(&caller, change).await?;
         Ok(Response::new(pb::AuthUserChangePasswordResponse { header: Some(header) }))

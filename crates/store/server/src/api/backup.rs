@@ -12,14 +12,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_backup::{Layout, Metadata, Stream, Writer};
 use quorate_member::BackupStart;
+use quorate_member::budgets::Holding;
 use quorate_mvcc::{HistoryPart, HistoryReader};
 use quorate_proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::Api;
+use super::{Api, STREAM_QUEUE_CAPACITY};
 use crate::ETCD_VERSION;
+use crate::member_channel::CallAccount;
 use crate::net::spawn_blocking;
 
 const PART_BYTES: usize = 256 << 10;
@@ -34,6 +36,7 @@ pub(super) async fn send(
     start: BackupStart,
     header: pb::ResponseHeader,
     answers: ResponseSender,
+    call: Option<CallAccount>,
 ) -> Result<(), Status> {
     let BackupStart { history, leases, auth, applied, voters } = start;
     let beside = Metadata { compacted: history.compacted(), leases, auth, applied, voters };
@@ -44,7 +47,7 @@ pub(super) async fn send(
     }
     let layout = blocking(|| pass.writer.finish()).await?;
 
-    let mut client = SnapshotSender { answers, header, remaining_bytes: layout.size() };
+    let mut client = SnapshotSender { answers, call, header, remaining_bytes: layout.size() };
     let mut pass = Pass::begin(Stream::new(layout), history, beside)?;
     let mut unsent = Vec::new();
     while !pass.is_done {
@@ -98,6 +101,7 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
 
 struct SnapshotSender {
     answers: ResponseSender,
+    call: Option<CallAccount>,
     header: pb::ResponseHeader,
     /// As in etcd, the checksum does not count.
     remaining_bytes: u64,
@@ -105,6 +109,9 @@ struct SnapshotSender {
 
 impl SnapshotSender {
     async fn send(&mut self, mut bytes: Bytes) {
+        // This waits only behind a full queue.
+        let unread = (bytes.len() + STREAM_QUEUE_CAPACITY * PART_BYTES) as u64;
+        let _charge = self.call.as_ref().map(|call| call.charge(Holding::Unread, unread));
         while !bytes.is_empty() {
             let blob = bytes.split_to(PART_BYTES.min(bytes.len()));
             self.remaining_bytes = self.remaining_bytes.saturating_sub(blob.len() as u64);

@@ -9,7 +9,7 @@ use tonic::{Request, Response, Status};
 
 use super::large_range::PendingList;
 use super::{Api, Caller, error_codes, kv_responses, range_stream, wrong_kind};
-use crate::member_channel::Cleanup;
+use crate::member_channel::{CallAccount, Cleanup};
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
 use crate::slow_log::RequestTimer;
 
@@ -38,9 +38,10 @@ impl KvService {
         metadata: &MetadataMap,
         request: impl Unary,
         timer: Option<&RequestTimer>,
+        call: Option<&CallAccount>,
     ) -> Result<PendingList, Status> {
         let request = self.convert(request, timer)?;
-        Ok(PendingList::send(&self.api, Caller::of(metadata), request))
+        Ok(PendingList::send(&self.api, Caller::paying(metadata, call), request))
     }
 
     /// Converts a request to the member's type, and describes it for the log of slow requests.
@@ -59,7 +60,8 @@ impl KvService {
     async fn respond<U: Unary>(&self, request: Request<U>) -> Result<Response<U::Answer>, Status> {
         let (metadata, extensions, request) = request.into_parts();
         let request = self.convert(request, extensions.get())?;
-        let (header, body) = self.api.call(&metadata, request).await?;
+        let caller = Caller::paying(&metadata, extensions.get());
+        let (header, body) = self.api.send(caller, request).answer().await?;
         Ok(Response::new(U::to_client(header, body)))
     }
 }
@@ -81,7 +83,7 @@ impl Kv for KvService {
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
         let (metadata, extensions, range) = request.into_parts();
         let range = self.convert(range, extensions.get())?;
-        let (api, caller) = (self.api.clone(), Caller::of(&metadata));
+        let (api, caller) = (self.api.clone(), Caller::paying(&metadata, extensions.get()));
         Ok(self.api.stream(caller.needs_leader, |answers| async move {
             range_stream::answer(&api, &caller, range, &answers).await
         }))

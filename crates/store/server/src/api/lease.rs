@@ -92,8 +92,8 @@ impl Lease for LeaseService {
         &self,
         request: Request<pb::LeaseTimeToLiveRequest>,
     ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
-        let (metadata, _, message) = request.into_parts();
-        let caller = Caller::of(&metadata);
+        let (metadata, extensions, message) = request.into_parts();
+        let caller = Caller::paying(&metadata, extensions.get());
         let answer = match self.lease_id(&caller, message.id).await? {
             None => None,
             Some(id) => {
@@ -129,7 +129,8 @@ impl Lease for LeaseService {
         &self,
         request: Request<pb::LeaseLeasesRequest>,
     ) -> Result<Response<pb::LeaseLeasesResponse>, Status> {
-        match self.call(&Caller::of(request.metadata()), LeaseRequest::List).await? {
+        let caller = Caller::paying(request.metadata(), request.extensions().get());
+        match self.call(&caller, LeaseRequest::List).await? {
             (header, LeaseResponse::Leases { ids, .. }) => {
                 let status = |id| pb::LeaseStatus { id: LeaseId::to_wire(Some(id)) };
                 let leases = ids.into_iter().map(status).collect();

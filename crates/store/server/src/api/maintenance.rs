@@ -35,9 +35,9 @@ impl Maintenance for MaintenanceService {
         let (mut header, _) = self.api.member_status().await?;
         header.revision = start.history.through().0;
         let api = self.api.clone();
-        Ok(self
-            .api
-            .stream(caller.needs_leader, |answers| backup::send(api, start, header, answers)))
+        let call = request.extensions().get().cloned();
+        let send = |answers| backup::send(api, start, header, answers, call);
+        Ok(self.api.stream(caller.needs_leader, send))
     }
 
     async fn alarm(

@@ -16,6 +16,7 @@ pub(crate) mod kv_responses;
 pub(crate) mod large_range;
 pub(crate) mod lease;
 pub(crate) mod maintenance;
+pub(crate) mod password_hashers;
 mod pending_request;
 mod range_stream;
 mod renewals;
@@ -43,7 +44,7 @@ use self::pending_request::RequestStage;
 pub(crate) use self::shared_state::Services;
 use crate::credentials::without_scheme;
 use crate::member_channel::{
-    ConnectionId, MemberHandle, MemberStopped, PendingResponse, Refusal, ScanSender, WatchStream,
+    CallAccount, MemberHandle, MemberStopped, PendingResponse, Refusal, ScanSender, WatchStream,
 };
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
@@ -85,6 +86,8 @@ struct Caller {
     expires: Option<Instant>,
     /// etcd's `hasleader`: a member without a leader has to refuse the request.
     needs_leader: bool,
+    /// Pays for the answer, if that may be large.
+    call: Option<CallAccount>,
 }
 
 impl Caller {
@@ -96,7 +99,12 @@ impl Caller {
             None => (token().map(str::to_owned), None),
         };
         let expires = valid_for.and_then(|time| Instant::now().checked_add(time));
-        Caller { token, expires, needs_leader: text("hasleader") == Some("true") }
+        Caller { token, expires, needs_leader: text("hasleader") == Some("true"), call: None }
+    }
+
+    /// The caller of a request whose answer may be large.
+    fn paying(metadata: &MetadataMap, call: Option<&CallAccount>) -> Caller {
+        Caller { call: call.cloned(), ..Caller::of(metadata) }
     }
 
     /// The token to show to the member now.
@@ -184,14 +192,15 @@ impl Api {
 
     fn enqueue(
         &self,
-        caller: Caller,
+        mut caller: Caller,
         request: Request,
         scan_sender: ScanSender,
     ) -> Result<PendingResponse, Refusal> {
         if *self.is_learner.borrow() && !request.is_serializable() {
             return Err(Refusal::Learner);
         }
-        self.member.send_with(caller.into_token(), request, scan_sender)
+        let call = caller.call.take();
+        self.member.send_with(caller.into_token(), request, scan_sender, call)
     }
 
     fn header_of(&self, answer: &Response) -> ResponseHeader {
@@ -273,8 +282,8 @@ impl Api {
         let _ = self.has_leader.clone().wait_for(|_| false).await;
     }
 
-    async fn open_stream(&self, connection: ConnectionId) -> Result<WatchStream, Refusal> {
-        self.member.open_stream(connection).await.map_err(|MemberStopped| Refusal::Stopped)
+    async fn open_stream(&self, call: Option<&CallAccount>) -> Result<WatchStream, Refusal> {
+        self.member.open_stream(call).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
     /// Checks the caller's privilege for a request that the server answers itself. Works without a

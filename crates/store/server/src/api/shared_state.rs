@@ -6,6 +6,8 @@ use super::Api;
 use super::auth::AuthService;
 use super::kv::KvService;
 use super::maintenance::MaintenanceService;
+use super::password_hashers::PasswordHashers;
+use crate::member_channel::Accounts;
 use crate::metrics::Metrics;
 use crate::net::Signer;
 use crate::slow_log::SlowRequests;
@@ -13,10 +15,12 @@ use crate::slow_log::SlowRequests;
 #[derive(Clone)]
 pub(crate) struct Services {
     pub(crate) api: Api,
+    pub(crate) accounts: Arc<Accounts>,
     pub(crate) metrics: Metrics,
     pub(crate) slow_requests: Arc<SlowRequests>,
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) bcrypt_cost: u32,
+    pub(crate) hashers: Arc<PasswordHashers>,
     /// The origins that CORS allows.
     pub(crate) cors: Vec<String>,
     pub(crate) quota_bytes: Option<u64>,
@@ -36,6 +40,7 @@ impl Services {
             api: self.api.clone(),
             signer: self.signer.clone(),
             bcrypt_cost: self.bcrypt_cost,
+            hashers: Arc::clone(&self.hashers),
         }
     }
 

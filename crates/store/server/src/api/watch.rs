@@ -21,7 +21,7 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Api, Caller, EXPIRED_TOKEN, has_passed, kv_responses};
-use crate::member_channel::{ConnectionId, MemberStopped, Refusal, WatchStream};
+use crate::member_channel::{CallAccount, MemberStopped, Refusal, WatchStream};
 use crate::net::stubs::etcdserverpb::watch_server::Watch;
 
 /// How many bytes of responses may be in flight to one client.
@@ -49,8 +49,8 @@ impl Watch for WatchService {
             return Err(Refusal::Member(Error::NoLeader).into());
         }
         let (api, stopped) = (self.0.clone(), |MemberStopped| Refusal::Stopped);
-        let connection = request.extensions().get::<ConnectionId>().copied();
-        let stream = api.open_stream(connection.unwrap_or_default()).await?;
+        let call = request.extensions().get::<CallAccount>().cloned();
+        let stream = api.open_stream(call.as_ref()).await?;
         if let Some(token) = caller.token {
             stream.send(StreamRequest::Identify(token)).await.map_err(stopped)?;
         }
@@ -65,6 +65,8 @@ impl Watch for WatchService {
                 .then(|| -> BoxFuture<()> { Box::pin(async move { monitor.leaderless().await }) }),
             token_expires: caller.expires,
             sending: None,
+            call,
+            encoding_turn: None,
             used_credit: 0,
             unconfirmed: 0,
             is_over: false,
@@ -89,6 +91,9 @@ pub(crate) struct Responses {
     token_expires: Option<Instant>,
     /// A request that waits for space in the member's queue.
     sending: Option<BoxFuture<Result<(), MemberStopped>>>,
+    call: Option<CallAccount>,
+    /// Ends when there is memory to encode the next response in.
+    encoding_turn: Option<BoxFuture<()>>,
     /// The credit that responses have used and that is not returned yet.
     used_credit: u64,
     /// The new watches that the member has neither created nor refused yet.
@@ -135,6 +140,7 @@ impl Responses {
                 Poll::Pending => break,
             }
         }
+        ready!(self.poll_encoding_turn(context));
         let queued = ready!(self.stream.poll_next(context)).ok_or(Refusal::Stopped)?;
         let response = queued.result.map_err(Refusal::Member)?;
         self.used_credit += queued.credit;
@@ -145,6 +151,15 @@ impl Responses {
         let response = from_response(&self.api, response);
         self.unconfirmed = self.unconfirmed.saturating_sub(response.created.into());
         Poll::Ready(Ok(response))
+    }
+
+    fn poll_encoding_turn(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        if let Some(call) = self.call.as_ref().filter(|_| self.stream.has_backlog()) {
+            let turn = || Box::pin(call.clone().until_may_encode()) as BoxFuture<()>;
+            ready!(self.encoding_turn.get_or_insert_with(turn).as_mut().poll(context));
+            self.encoding_turn = None;
+        }
+        Poll::Ready(())
     }
 
     /// Sends a client's request. If the token has expired, the member first gets an invalid one,

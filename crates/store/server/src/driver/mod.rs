@@ -8,10 +8,11 @@
 //! requests. Long work continues whenever none of these waits, and gets about half of the time
 //! under full load.
 //!
-//! It holds back no write and no message, since no simulation would run such a policy. Waiting for
-//! a group speeds up a few busy clients by a third, but more than doubles the time of a lone write
-//! after a burst. Merging appends without a wait gains at most a fifth.
+//! It holds back no write and no message to batch them, since no simulation would run such a
+//! policy. Waiting for a group speeds up a few busy clients by a third, but more than doubles the
+//! time of a lone write after a burst. Merging appends without a wait gains at most a fifth.
 
+pub(crate) mod answer_gate;
 mod compaction_waiters;
 pub(crate) mod disk_reads;
 pub(crate) mod disk_thread;
@@ -31,6 +32,7 @@ use quorate_vfs::Disk;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
+use self::answer_gate::AnswerGate;
 use self::compaction_waiters::CompactionWaiters;
 use self::disk_reads::{ClientStep, ReadThreads};
 use self::disk_thread::{DiskBatch, DiskQueues};
@@ -39,8 +41,8 @@ use self::membership::MembershipTracker;
 use self::timers::Timers;
 use crate::fault_injection::Faults;
 use crate::member_channel::{
-    Delivery, DriverEvent, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender, ScanSender,
-    ThreadIndex, WatchSender,
+    CallAccount, Delivery, DriverEvent, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender,
+    ScanSender, ThreadIndex, WatchSender,
 };
 use crate::member_status::MemberStatus;
 use crate::net::Clock;
@@ -60,6 +62,7 @@ pub(crate) struct Driver<R> {
     pub(crate) links: Links,
     pub(crate) disk: DiskQueues,
     pub(crate) waiting: WaitingClients,
+    pub(crate) gate: AnswerGate,
     /// The open watch streams, each with its client's thread.
     pub(crate) streams: BTreeMap<StreamId, (WatchSender, ThreadIndex)>,
     /// The deliveries that leave at the end of the current turn.
@@ -85,7 +88,17 @@ pub(crate) struct WaitingClients {
     /// The steps of lists and backups that wait for the disk, by the numbers of their reads.
     for_reads: BTreeMap<u64, ClientStep>,
     last: u64,
-    clients: BTreeMap<RequestToken, (ResponseSender, ThreadIndex, ScanSender)>,
+    clients: BTreeMap<RequestToken, WaitingClient>,
+}
+
+/// A client whose request the member has.
+#[derive(Debug)]
+struct WaitingClient {
+    answer: ResponseSender,
+    thread: ThreadIndex,
+    scan_sender: ScanSender,
+    call: Option<CallAccount>,
+    is_write: bool,
 }
 
 /// Why the member has ended.
@@ -122,19 +135,14 @@ impl Turn {
 }
 
 impl WaitingClients {
-    fn add(
-        &mut self,
-        client: ResponseSender,
-        thread: ThreadIndex,
-        scan_sender: ScanSender,
-    ) -> RequestToken {
+    fn add(&mut self, client: WaitingClient) -> RequestToken {
         self.last += 1;
         let token = RequestToken(self.last);
-        self.clients.insert(token, (client, thread, scan_sender));
+        self.clients.insert(token, client);
         token
     }
 
-    fn take(&mut self, token: RequestToken) -> (ResponseSender, ThreadIndex, ScanSender) {
+    fn take(&mut self, token: RequestToken) -> WaitingClient {
         self.clients.remove(&token).expect("a request is answered once")
     }
 }
@@ -161,10 +169,11 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
             if self.timers.heartbeat_is_late(begun) {
                 self.logger.metrics().heartbeat_was_late();
             }
+            self.waiting.for_turn.extend(self.gate.release(begun, &mut self.outbox));
             let turn = match self.next_turn(&mut inbox, begun) {
                 Some(turn) => turn,
                 None => {
-                    let next = self.timers.next();
+                    let next = self.timers.next().into_iter().chain(self.gate.deadline()).min();
                     let arrival = tokio::select! {
                         biased;
                         _ = stop.wait_for(|stop| *stop) => return DriverExit::Stopped,
@@ -235,8 +244,9 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
 
     fn handle_timer(&mut self, timer: Timer) -> Result<(), HaltReason> {
         let clients = &self.waiting.clients;
-        self.member
-            .cancel_hashes(|token| clients.get(&token).is_some_and(|client| client.0.is_closed()));
+        self.member.cancel_hashes(|token| {
+            clients.get(&token).is_some_and(|client| client.answer.is_closed())
+        });
         self.waiting.for_reads.retain(|number, step| {
             let is_abandoned = step.is_abandoned();
             if is_abandoned {
@@ -335,12 +345,16 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
         if queued.answer.is_closed() {
             return Ok(());
         }
-        if self.member.view().leader.is_none() && !queued.request.is_read_only() {
+        let is_write = !queued.request.is_read_only();
+        if self.member.view().leader.is_none() && is_write {
             self.waiting.for_leader.push((queued, thread));
             return Ok(());
         }
-        let QueuedRequest { credential, request, answer, scan_sender } = queued;
-        let token = self.waiting.add(answer, thread, scan_sender);
+        let Some(queued) = self.gate.admit(queued, thread, &self.member, &mut self.outbox) else {
+            return Ok(());
+        };
+        let QueuedRequest { credential, request, answer, scan_sender, call } = queued;
+        let token = self.waiting.add(WaitingClient { answer, thread, scan_sender, call, is_write });
         self.step(Input::Request { token, credential, request })
     }
 
@@ -366,17 +380,19 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
 
     /// Gives the scans that have just begun to those of their clients that can stream them.
     fn hand_over_scans(&mut self) {
-        let can_stream =
-            |token: &RequestToken| matches!(self.waiting.clients.get(token), Some((_, _, Some(_))));
+        let can_stream = |token: &RequestToken| {
+            self.waiting.clients.get(token).is_some_and(|client| client.scan_sender.is_some())
+        };
         let begun: Vec<_> =
             self.member.scans().map(|(token, _)| token).filter(can_stream).collect();
         for token in begun {
             if let Some((header, scan)) = self.member.take_scan(token)
-                && let (client, thread, Some(scan_sender)) = self.waiting.take(token)
+                && let WaitingClient { answer, thread, scan_sender: Some(scan_sender), .. } =
+                    self.waiting.take(token)
             {
                 // The client may be gone.
                 let _ = scan_sender.send(Box::new(scan));
-                self.outbox.add(thread, Delivery::Answer(client, Ok(header)));
+                self.outbox.add(thread, Delivery::Answer(answer, Ok(header)));
             }
         }
     }
@@ -385,9 +401,12 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
         while let Some(output) = self.member.poll() {
             match output {
                 Output::Send(message) => self.links.send(message),
-                Output::Reply { token, result } => {
-                    let (client, thread, _) = self.waiting.take(token);
-                    self.outbox.add(thread, Delivery::Answer(client, result));
+                Output::Reply { token, mut result } => {
+                    let client = self.waiting.take(token);
+                    if let Some(call) = &client.call {
+                        result = self.gate.charge(call, client.is_write, result);
+                    }
+                    self.outbox.add(client.thread, Delivery::Answer(client.answer, result));
                 }
                 Output::Watch { stream, result } => {
                     // The client may be gone.

@@ -26,6 +26,7 @@ use tonic::body::Body;
 
 use super::authority_header::ValidAuthority;
 use super::buffered_socket::BufferedSocket;
+use super::charged_body::ChargedBody;
 use super::handler_trait::{Client, ClientConnection, Handler, ResponseFuture, Upgrade};
 use super::handshake::OpenConnection;
 use super::peer_threads::{Executor, PeerConnection};
@@ -33,7 +34,7 @@ use super::port_access;
 use super::port_state::Port;
 use super::short_reads::ShortReads;
 use super::upload_budget::MAX_PAUSED_STREAMS;
-use crate::member_channel::ConnectionId;
+use crate::member_channel::{Account, CallAccount, ConnectionId};
 use crate::peer::Admission;
 use crate::settings::PortKind;
 
@@ -72,6 +73,7 @@ struct ConnectionService {
     is_tls: bool,
     is_beyond_limit: bool,
     admission: Option<Admission>,
+    account: Option<Arc<Account>>,
     /// Set by the first request.
     is_used: Arc<AtomicBool>,
 }
@@ -90,10 +92,20 @@ impl Service<Request<Incoming>> for ConnectionService {
             true => Some(unavailable(&request, &self.port.too_many())),
             false => self.port.access.refusal(&request, self.is_tls),
         };
-        match refusal {
-            None => self.handler.answer(request, &self.client),
-            Some(refusal) => Box::pin(async { Ok(refusal) }),
+        match (refusal, &self.account) {
+            (Some(refusal), _) => Box::pin(async { Ok(refusal) }),
+            (None, Some(account)) => self.answer_on_account(request, account.begin_call()),
+            (None, None) => self.handler.answer(request, &self.client),
         }
+    }
+}
+
+impl ConnectionService {
+    fn answer_on_account(&self, request: Request<Incoming>, call: CallAccount) -> ResponseFuture {
+        let mut client = self.client.clone();
+        client.connection.call = Some(call.clone());
+        let answer = self.handler.answer(request, &client);
+        Box::pin(async { Ok(answer.await?.map(|body| Body::new(ChargedBody { body, call }))) })
     }
 }
 
@@ -107,16 +119,36 @@ fn unavailable(request: &Request<Incoming>, why: &str) -> Response<Body> {
     refusal
 }
 
-/// Serves until the client is gone, or until `stopped` resolves and the current requests are done.
+/// Serves until the client is gone or evicted, or until `stopped` resolves and the current requests
+/// are done.
 pub(super) async fn serve(
+    mut opened: OpenConnection,
+    port: Arc<Port>,
+    handler: Arc<dyn Handler>,
+    peer: Option<PeerConnection>,
+    stopped: impl Future<Output = ()>,
+) {
+    let from = opened.from;
+    let accounts = port.accounts.as_ref().filter(|_| !opened.is_beyond_limit);
+    let id = ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed));
+    let account = accounts.map(|accounts| accounts.open(id, from.map(|from| from.ip())));
+    opened.socket.account = account.as_ref().map(|account| Arc::clone(&account.0));
+    let evicted = async { Some(account.as_ref()?.0.evicted().await) };
+    tokio::select! {
+        biased;
+        () = serve_http(opened, Arc::clone(&port), handler, peer, stopped) => {}
+        Some(reason) = evicted => port.refusals.add(from, reason),
+    }
+}
+
+async fn serve_http(
     OpenConnection { socket, from, user, is_tls, is_http2, is_beyond_limit }: OpenConnection,
     port: Arc<Port>,
     handler: Arc<dyn Handler>,
     peer: Option<PeerConnection>,
     stopped: impl Future<Output = ()>,
 ) {
-    let connection =
-        ClientConnection::new(ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed)), from);
+    let connection = ClientConnection::new(from);
     let client = Client { connection, user, upgrade: Upgrade::default() };
     let (upgrade, is_used) = (client.upgrade.clone(), Arc::new(AtomicBool::new(false)));
     let service = ConnectionService {
@@ -126,6 +158,7 @@ pub(super) async fn serve(
         is_tls,
         is_beyond_limit,
         admission: peer.as_ref().map(|peer| peer.admission.clone()),
+        account: socket.account.clone(),
         is_used: Arc::clone(&is_used),
     };
     let stopped = async {
@@ -137,6 +170,8 @@ pub(super) async fn serve(
         let mut builder = http1::Builder::new();
         // This timeout also runs while the connection is idle.
         builder.timer(TokioTimer::new()).header_read_timeout(idle_timeout);
+        // Otherwise hyper may copy a whole answer into a buffer for which nobody is charged.
+        builder.writev(true);
         // Peers speak HTTP/2, so this caller is none, and must not keep a connection slot of the
         // peer port.
         builder.keep_alive(port.access.serves != PortKind::Peers);

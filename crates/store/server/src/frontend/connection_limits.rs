@@ -108,7 +108,7 @@ impl ConnectionLimit {
     /// Waits for a permit, and evicts connections meanwhile.
     pub(super) async fn wait(&self) -> Permit {
         loop {
-            if self.served.available_permits() == 0 {
+            if self.is_full() {
                 self.full.notify_waiters();
             }
             if let Some(permit) = self.next_free().await {
@@ -125,7 +125,12 @@ impl ConnectionLimit {
         self.next_free().await.unwrap_or(permit)
     }
 
-    async fn next_free(&self) -> Option<Permit> {
+    pub(super) fn is_full(&self) -> bool {
+        self.served.available_permits() == 0
+    }
+
+    /// Waits briefly for the permit of a connection that is being evicted.
+    pub(super) async fn next_free(&self) -> Option<Permit> {
         let held = timeout(PERMIT_TIMEOUT, Arc::clone(&self.served).acquire_owned()).await;
         Some(Permit { _held: held.ok()?.ok()?, is_refused: false })
     }

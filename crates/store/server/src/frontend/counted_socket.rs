@@ -1,12 +1,15 @@
-//! A socket that holds a permit of the connection limit, and counts its bytes for the metrics.
+//! A socket that holds a permit of the connection limit, and counts its bytes for the metrics
+//! and for its account.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 
 use super::connection_limits::Permit;
+use crate::member_channel::Account;
 use crate::metrics::Traffic;
 use crate::net::Socket;
 
@@ -15,6 +18,7 @@ pub(super) struct CountedSocket {
     /// The first bytes, which have been peeked at, and are yet to be read.
     peeked: Vec<u8>,
     traffic: Traffic,
+    pub(super) account: Option<Arc<Account>>,
     _permit: Permit,
 }
 
@@ -24,7 +28,12 @@ impl CountedSocket {
         permit: Permit,
         traffic: Traffic,
     ) -> CountedSocket {
-        CountedSocket { connection, peeked: Vec::new(), traffic, _permit: permit }
+        CountedSocket { connection, peeked: Vec::new(), traffic, account: None, _permit: permit }
+    }
+
+    fn add_sent(&self, bytes: usize) {
+        self.traffic.add_sent(bytes);
+        self.account.iter().for_each(|account| account.add_sent(bytes));
     }
 
     /// Waits for more bytes, and returns all that have arrived, without consuming them.
@@ -63,7 +72,7 @@ impl AsyncWrite for CountedSocket {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let written = ready!(Pin::new(&mut self.connection).poll_write(context, bytes))?;
-        self.traffic.add_sent(written);
+        self.add_sent(written);
         Poll::Ready(Ok(written))
     }
 
@@ -73,7 +82,7 @@ impl AsyncWrite for CountedSocket {
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let written = ready!(Pin::new(&mut self.connection).poll_write_vectored(context, parts))?;
-        self.traffic.add_sent(written);
+        self.add_sent(written);
         Poll::Ready(Ok(written))
     }
 

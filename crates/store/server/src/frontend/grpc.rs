@@ -26,7 +26,7 @@ use super::read_ahead::read_ahead;
 use super::upload_budget::UploadBudget;
 use crate::api::large_range::ListBudget;
 use crate::api::watch::WatchService;
-use crate::member_channel::ConnectionId;
+use crate::member_channel::CallAccount;
 use crate::metrics::{Call, Method, Metrics};
 use crate::net::Signer;
 use crate::net::caller_identity::{self, CertificateUser};
@@ -135,7 +135,7 @@ impl Grpc {
         });
         let request = request.map(|messages| messages.in_gzip(gzip.requests));
         let method = method.map(|method| &**method);
-        let answer = self.route(request, method, deadline, timer, connection.id);
+        let answer = self.route(request, method, deadline, timer, connection.call);
         if !gzip.responses {
             return Box::pin(finish(answer, deadline, call));
         }
@@ -152,15 +152,17 @@ impl Grpc {
         method: Option<&Method>,
         deadline: Option<Instant>,
         timer: Option<RequestTimer>,
-        connection: ConnectionId,
+        account: Option<CallAccount>,
     ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         if let Some(method) = method.filter(|method| method.is_of(kv_server::SERVICE_NAME)) {
-            return self.kv.answer(method.name(), request, deadline, timer);
+            return self.kv.answer(method.name(), request, deadline, timer, account);
         }
-        request.extensions_mut().insert(connection);
+        if let Some(account) = account {
+            request.extensions_mut().insert(account);
+        }
         if method.is_some_and(|method| method.is_of(watch_server::SERVICE_NAME)) {
             return self.watch.clone().call(request.map(Body::new));
         }

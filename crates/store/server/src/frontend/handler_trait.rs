@@ -10,7 +10,7 @@ use hyper::body::Incoming;
 use hyper::{Request, Response};
 use tonic::body::Body;
 
-use crate::member_channel::ConnectionId;
+use crate::member_channel::CallAccount;
 use crate::net::caller_identity::CertificateUser;
 
 /// Answers the requests at a port.
@@ -32,15 +32,16 @@ pub(crate) struct Client {
 /// The connection over which a call has come.
 #[derive(Clone)]
 pub(crate) struct ClientConnection {
-    pub(super) id: ConnectionId,
+    /// `None` at the ports for peers and metrics.
+    pub(super) call: Option<CallAccount>,
     /// The client's address. It is formatted once, since each call carries it.
     pub(super) remote: Bytes,
 }
 
 impl ClientConnection {
-    pub(super) fn new(id: ConnectionId, from: Option<SocketAddr>) -> ClientConnection {
+    pub(super) fn new(from: Option<SocketAddr>) -> ClientConnection {
         let address = from.map_or_else(|| "a Unix socket".to_owned(), |from| from.to_string());
-        ClientConnection { id, remote: address.into() }
+        ClientConnection { call: None, remote: address.into() }
     }
 }
 

@@ -28,6 +28,7 @@ use super::large_range_encoding::{self, Format, PROTOBUF};
 use super::message_limits::LimitedMessages;
 use crate::api::kv::{KvService, Unary};
 use crate::api::large_range::{List, ListResponse, PendingList};
+use crate::member_channel::CallAccount;
 use crate::net::codec::{Codec, framed};
 use crate::net::stubs::etcdserverpb::kv_server::KvServer;
 use crate::slow_log::RequestTimer;
@@ -48,19 +49,20 @@ impl KvFastPath {
         request: Request<LimitedMessages<B>>,
         deadline: Option<Instant>,
         timer: Option<RequestTimer>,
+        account: Option<CallAccount>,
     ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         let format = request.extensions().get().copied().unwrap_or(Some(&PROTOBUF));
-        let Some(format) = format else { return self.fall_back(request, timer) };
-        let call = Call { service: Arc::clone(&self.service), format, deadline, timer };
+        let Some(format) = format else { return self.fall_back(request, timer, account) };
+        let call = Call { service: Arc::clone(&self.service), format, deadline, timer, account };
         match method {
             "Range" => self.call::<pb::RangeRequest, B>(request, call),
             "Put" => self.call::<pb::PutRequest, B>(request, call),
             "Txn" => self.call::<pb::TxnRequest, B>(request, call),
             "DeleteRange" => self.call::<pb::DeleteRangeRequest, B>(request, call),
-            _ => self.fall_back(request, call.timer),
+            _ => self.fall_back(request, call.timer, call.account),
         }
     }
 
@@ -68,12 +70,16 @@ impl KvFastPath {
         &self,
         mut request: Request<LimitedMessages<B>>,
         timer: Option<RequestTimer>,
+        account: Option<CallAccount>,
     ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         if let Some(timer) = timer {
             request.extensions_mut().insert(timer);
+        }
+        if let Some(account) = account {
+            request.extensions_mut().insert(account);
         }
         self.server.clone().call(request.map(Body::new))
     }
@@ -86,7 +92,7 @@ impl KvFastPath {
         let (head, mut body) = request.into_parts();
         let metadata = MetadataMap::from_headers(head.headers);
         if let Some(message) = body.peek().and_then(|message| U::decode(message).ok()) {
-            let pending = self.service.send(&metadata, message, call.timer.as_ref());
+            let pending = call.send(&metadata, message);
             return Box::pin(async move {
                 Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
             });
@@ -94,8 +100,7 @@ impl KvFastPath {
         let max_bytes = self.max_message_bytes;
         Box::pin(async move {
             let message = receive::<U, B>(body, max_bytes).await;
-            let pending = message
-                .and_then(|message| call.service.send(&metadata, message, call.timer.as_ref()));
+            let pending = message.and_then(|message| call.send(&metadata, message));
             Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
         })
     }
@@ -122,9 +127,14 @@ struct Call {
     format: &'static Format,
     deadline: Option<Instant>,
     timer: Option<RequestTimer>,
+    account: Option<CallAccount>,
 }
 
 impl Call {
+    fn send(&self, metadata: &MetadataMap, message: impl Unary) -> Result<PendingList, Status> {
+        self.service.send(metadata, message, self.timer.as_ref(), self.account.as_ref())
+    }
+
     async fn answer<U: Unary<Answer: Message>>(
         self,
         pending: Result<PendingList, Status>,

@@ -1,6 +1,6 @@
 //! Listens at the member's addresses, and hands each connection to a thread.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +19,7 @@ use super::port_access::PortAccess;
 use super::port_state::Port;
 use super::rejection_log::RejectionLog;
 use crate::error::StartError;
+use crate::member_channel::Accounts;
 use crate::metrics::Traffic;
 use crate::net::tls::Certificates;
 use crate::options::{SocketAddress, Url};
@@ -96,6 +97,7 @@ impl Listeners {
                 traffic: Traffic::default(),
                 limit: Arc::clone(&limits[kind]),
                 refusals: Arc::clone(&refusals[kind]),
+                accounts: None,
                 peer_threads: None,
             };
             listeners[kind].push(Listener { socket, port });
@@ -114,6 +116,12 @@ impl Listener {
     /// Sets the counter for the bytes of its connections.
     pub(super) fn counted_in(mut self, traffic: Traffic) -> Listener {
         self.port.traffic = traffic;
+        self
+    }
+
+    /// Makes this a listener for clients.
+    pub(super) fn charged_to(mut self, accounts: Arc<Accounts>) -> Listener {
+        self.port.accounts = Some(accounts);
         self
     }
 
@@ -174,7 +182,7 @@ impl Port {
                 Ok(accepted) if self.peer_threads.is_some() => {
                     return (accepted, self.limit.wait().await);
                 }
-                Ok(accepted) => match self.limit.admit() {
+                Ok(accepted) => match self.admit(accepted.remote_address()).await {
                     Some(permit) => return (accepted, permit),
                     None => self.refusals.add(accepted.remote_address(), &self.too_many()),
                 },
@@ -182,6 +190,18 @@ impl Port {
                 Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
             }
         }
+    }
+
+    /// At the limit, an idle connection makes way if there is one.
+    async fn admit(&self, from: Option<SocketAddr>) -> Option<Permit> {
+        if self.limit.is_full()
+            && let Some(accounts) = &self.accounts
+            && accounts.evict_idle(from.map(|from| from.ip()))
+            && let Some(permit) = self.limit.next_free().await
+        {
+            return Some(permit);
+        }
+        self.limit.admit()
     }
 
     /// Serves one connection, from its first byte to its end.

@@ -5,12 +5,14 @@
 //! [services](serve_clients_and_peers). Any other request goes to [`http`], which has the JSON
 //! [`gateway`] and the [`health_probes`]. A connection at the peer port also passes
 //! [`peer_threads`]. A client's message that arrives in pieces waits in the [`upload_budget`], and so
-//! do the requests of a stream that [`read_ahead`] has taken for a busy service.
+//! do the requests of a stream that [`read_ahead`] has taken for a busy service. A response leaves
+//! as a [`charged_body`].
 //!
 //! With `--cfg madsim`, `simulated/frontend.rs` replaces this module.
 
 mod authority_header;
 mod buffered_socket;
+mod charged_body;
 mod compression;
 mod connection;
 mod connection_limits;

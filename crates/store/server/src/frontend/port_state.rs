@@ -6,6 +6,7 @@ use super::connection_limits::ConnectionLimit;
 use super::peer_threads::PeerThreads;
 use super::port_access::PortAccess;
 use super::rejection_log::RejectionLog;
+use crate::member_channel::Accounts;
 use crate::metrics::Traffic;
 use crate::net::Certificates;
 use crate::options::Url;
@@ -21,6 +22,8 @@ pub(super) struct Port {
     pub(super) checks_address: bool,
     pub(super) traffic: Traffic,
     pub(super) limit: Arc<ConnectionLimit>,
+    /// Set at the ports for clients.
+    pub(super) accounts: Option<Arc<Accounts>>,
     pub(super) refusals: Arc<RejectionLog>,
     /// Set at the peer port.
     pub(super) peer_threads: Option<Arc<PeerThreads>>,

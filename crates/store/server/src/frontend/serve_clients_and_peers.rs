@@ -64,7 +64,9 @@ impl Services {
     ) -> io::Result<Vec<Serving>> {
         let mut queues: Vec<Vec<ConnectionQueue>> = (0..threads()).map(|_| Vec::new()).collect();
         for listener in listeners {
-            let listener = listener.counted_in(self.metrics.of_clients());
+            let listener = listener
+                .counted_in(self.metrics.of_clients())
+                .charged_to(Arc::clone(&self.accounts));
             let shared = listener.distribute(queues.len(), stop.clone());
             queues.iter_mut().zip(shared).for_each(|(queues, queue)| queues.push(queue));
         }

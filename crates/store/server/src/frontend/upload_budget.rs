@@ -15,9 +15,9 @@
 //! renewals. A displaced client gets `ResourceExhausted` or HTTP 429, and keeps its connection.
 //!
 //! # Limits
-//! Some memory is outside the budget: the headers of a request on each connection, the unread
-//! answers and about 48 KiB of requests of each stream, and the window of a paused stream. An
-//! HTTP/2 connection also keeps the memory of its largest burst of small messages until it closes.
+//! Some memory is outside the budget: the headers of a request on each connection, about
+//! 48 KiB of requests of each stream, and the window of a paused stream. An HTTP/2 connection
+//! also keeps the memory of its largest burst of small messages until it closes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

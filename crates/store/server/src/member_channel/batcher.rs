@@ -15,6 +15,7 @@ use quorate_mvcc::Scan;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
+use super::accounts::CallAccount;
 use super::watch_pacer::{ConnectionId, WatchPacer};
 
 const MAX_BATCH_REQUESTS: usize = 64;
@@ -31,6 +32,8 @@ pub(crate) struct QueuedRequest {
     pub(crate) request: Request,
     pub(crate) answer: oneshot::Sender<Result<Response, Error>>,
     pub(crate) scan_sender: ScanSender,
+    /// Pays for the answer, if that may be large.
+    pub(crate) call: Option<CallAccount>,
 }
 
 /// Hands the scan of a large read to a caller that can stream it. The response then has only a

@@ -12,6 +12,7 @@ use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamI
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::accounts::CallAccount;
 use super::batcher::{self, DeliverySender, QueuedRequest, RequestBatch, ScanSender};
 use super::watch_pacer::ConnectionId;
 use super::watch_queue::{self, QueuedResponse};
@@ -229,7 +230,7 @@ impl MemberHandle {
         credential: Option<String>,
         request: Request,
     ) -> Result<PendingResponse, Refusal> {
-        self.send_with(credential, request, None)
+        self.send_with(credential, request, None, None)
     }
 
     pub(crate) fn send_with(
@@ -237,6 +238,7 @@ impl MemberHandle {
         credential: Option<String>,
         request: Request,
         scan_sender: ScanSender,
+        call: Option<CallAccount>,
     ) -> Result<PendingResponse, Refusal> {
         let (answer, answered) = oneshot::channel();
         if self.events.is_closed() {
@@ -249,7 +251,7 @@ impl MemberHandle {
         // The time for a hash grows with the store, so only the client's deadline limits it.
         let response_timeout = (!matches!(request, Request::Hash | Request::HashKv(_)))
             .then_some(self.response_timeout);
-        let request = QueuedRequest { credential, request, answer, scan_sender };
+        let request = QueuedRequest { credential, request, answer, scan_sender, call };
         // If the member or the batcher has ended, the request is dropped, and its client gets
         // `Stopped`.
         if self.open.fetch_add(1, Ordering::Relaxed) == 0 {
@@ -344,13 +346,14 @@ impl MemberHandle {
         Ok((history, part.map_err(Refusal::Member)?))
     }
 
-    /// Opens a stream of watches for a client on this connection.
+    /// Opens a stream of watches for this call, or for the server itself.
     pub(crate) async fn open_stream(
         &self,
-        connection: ConnectionId,
+        call: Option<&CallAccount>,
     ) -> Result<WatchStream, MemberStopped> {
         let id = self.next_stream();
-        let (queue, responses) = watch_queue::open();
+        let connection = call.map(CallAccount::connection).unwrap_or_default();
+        let (queue, responses) = watch_queue::open(call);
         let opened =
             DriverEvent::Opened(id, WatchSender { queue, connection }, self.reply_to.clone());
         self.events.send(opened).await.map_err(|_| MemberStopped)?;
@@ -404,6 +407,11 @@ impl WatchStream {
     ) -> impl Future<Output = Result<(), MemberStopped>> + Send + use<> {
         let (member, stream) = (self.member.clone(), self.id);
         async move { member.notify(Input::Watch { stream, request }).await }
+    }
+
+    /// Whether the responses that wait are large.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.responses.is_large()
     }
 
     /// Polls for the next response, with the credit that it has used.

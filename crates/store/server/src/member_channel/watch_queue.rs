@@ -7,11 +7,16 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
+use quorate_member::budgets::Holding;
 use quorate_member::{Error, StreamResponse};
 use quorate_mvcc::WatchNews;
 
+use super::accounts::{CallAccount, Charge};
+
 /// Responses are merged up to this size, far below that of a fragment and any client's limit.
 const MAX_MERGED_BYTES: u64 = 32 << 10;
+/// A queue is charged in whole units of this size, so that most events take no shared lock.
+const CHARGE_UNIT_BYTES: u64 = 8 << 10;
 
 /// A response, or the error that ends the stream.
 #[derive(Debug)]
@@ -28,6 +33,9 @@ struct WatchQueue {
     /// The stream's task, if it is parked and no wake-up is scheduled.
     waiting: Option<Waker>,
     is_closed: bool,
+    /// The credit of all responses.
+    bytes: u64,
+    charge: Option<Charge>,
 }
 
 /// The member's end. Dropping it ends the stream after its last response.
@@ -38,13 +46,24 @@ pub(crate) struct Sender(Arc<Mutex<WatchQueue>>);
 #[derive(Debug)]
 pub(crate) struct Receiver(Arc<Mutex<WatchQueue>>);
 
-pub(crate) fn open() -> (Sender, Receiver) {
-    let queue = Arc::default();
+/// Opens a queue whose responses count as unread answers of this call.
+pub(crate) fn open(call: Option<&CallAccount>) -> (Sender, Receiver) {
+    let charge = call.map(|call| call.charge(Holding::Unread, 0));
+    let queue = Arc::new(Mutex::new(WatchQueue { charge, ..WatchQueue::default() }));
     (Sender(Arc::clone(&queue)), Receiver(queue))
 }
 
 fn lock(queue: &Mutex<WatchQueue>) -> MutexGuard<'_, WatchQueue> {
     queue.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl WatchQueue {
+    fn set_bytes(&mut self, bytes: u64) {
+        self.bytes = bytes;
+        if let Some(charge) = &mut self.charge {
+            charge.resize(bytes - bytes % CHARGE_UNIT_BYTES);
+        }
+    }
 }
 
 impl Sender {
@@ -54,6 +73,8 @@ impl Sender {
         let credit = result.as_ref().map_or(0, |response| response.response.size() as u64);
         let mut queued = QueuedResponse { result, credit };
         let mut queue = lock(&self.0);
+        let bytes = queue.bytes + credit;
+        queue.set_bytes(bytes);
         if !queue.responses.back_mut().is_some_and(|last| last.merge(&mut queued)) {
             queue.responses.push_back(queued);
         }
@@ -72,10 +93,17 @@ impl Drop for Sender {
 }
 
 impl Receiver {
+    /// Whether the queue holds enough to be charged for it.
+    pub(crate) fn is_large(&self) -> bool {
+        lock(&self.0).bytes >= CHARGE_UNIT_BYTES
+    }
+
     /// The next response; `None` once the member's end is gone.
     pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<QueuedResponse>> {
         let mut queue = lock(&self.0);
         let queued = queue.responses.pop_front();
+        let bytes = queue.bytes - queued.as_ref().map_or(0, |queued| queued.credit);
+        queue.set_bytes(bytes);
         if queued.is_none() && !queue.is_closed {
             queue.waiting = Some(context.waker().clone());
             return Poll::Pending;
@@ -130,7 +158,7 @@ mod tests {
     /// Sends these responses. Returns the revisions in the header and in the events of each one
     /// that arrives.
     fn received(sent: Vec<StreamResponse>) -> Vec<(i64, Vec<i64>)> {
-        let (sender, mut receiver) = open();
+        let (sender, mut receiver) = open(None);
         let mut credit: u64 = sent.iter().map(|response| response.response.size() as u64).sum();
         assert!(
             sent.into_iter().all(|response| sender.send(Ok(response)).is_none()),
@@ -175,7 +203,7 @@ mod tests {
 
     #[test]
     fn a_waiting_stream_is_handed_out_to_be_woken_once() {
-        let (sender, mut receiver) = open();
+        let (sender, mut receiver) = open(None);
         assert!(receiver.poll_next(&mut Context::from_waker(Waker::noop())).is_pending());
         assert!(sender.send(Ok(change(1, 2, 9, false))).is_some());
         assert!(sender.send(Ok(change(1, 3, 9, false))).is_none());

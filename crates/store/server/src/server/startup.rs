@@ -13,7 +13,9 @@ use tokio::sync::watch;
 use super::member_identity::{advertised_urls, check_name};
 use super::{About, Server, force_new_cluster};
 use crate::api::large_range::ListBudget;
+use crate::api::password_hashers::PasswordHashers;
 use crate::api::{Api, Services};
+use crate::driver::answer_gate::AnswerGate;
 use crate::driver::disk_reads::ReadThreads;
 use crate::driver::disk_thread::{self, DiskQueues};
 use crate::driver::event_logger::EventLogger;
@@ -24,7 +26,7 @@ use crate::error::StartError;
 use crate::fault_injection::Faults;
 use crate::frontend::{self, Listener, Listeners};
 use crate::join_handle::Serving;
-use crate::member_channel::{self, MemberHandle, Outbox};
+use crate::member_channel::{self, Accounts, MemberHandle, Outbox};
 use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
 use crate::net::{Clock, Signer, Spawner};
@@ -81,7 +83,9 @@ pub(super) async fn assemble(
         disk_thread::start(disk, store_disk, &handle, observers, settings.unsafe_no_fsync)?;
     let thread = Spawner::start("member")?;
     let names = MemberRegistry::new(options.heard_peer_urls());
-    let startup = Startup { settings, identity, config, handle, names, metrics, faults, thread };
+    let accounts = Accounts::new(settings.unread_memory_bytes);
+    let startup =
+        Startup { settings, identity, config, handle, accounts, names, metrics, faults, thread };
     let about = startup.about(&member, recovery, &listeners);
     let driver = startup.driver(member, read_threads, clock, batches, &listeners);
     let services = startup.services(&driver.logger, signer);
@@ -133,6 +137,7 @@ struct Startup<'a> {
     settings: &'a Settings,
     identity: &'a Identity,
     config: Config,
+    accounts: Arc<Accounts>,
     handle: MemberHandle,
     names: MemberRegistry,
     metrics: Metrics,
@@ -188,6 +193,7 @@ impl Startup<'_> {
             links,
             disk,
             waiting: WaitingClients::default(),
+            gate: AnswerGate::new(Arc::clone(&self.accounts), &self.config),
             streams: BTreeMap::new(),
             outbox: Outbox::default(),
             logger,
@@ -211,6 +217,7 @@ impl Startup<'_> {
         );
         Services {
             api,
+            accounts: Arc::clone(&self.accounts),
             metrics: metrics.clone(),
             slow_requests: SlowRequests::new(
                 settings.warning_unary_request_duration,
@@ -218,6 +225,7 @@ impl Startup<'_> {
             ),
             signer,
             bcrypt_cost: settings.valid_bcrypt_cost(),
+            hashers: PasswordHashers::new(),
             cors: settings.cors.clone(),
             quota_bytes: settings.options.quota_bytes,
             max_message_bytes,

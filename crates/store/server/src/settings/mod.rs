@@ -62,6 +62,9 @@ pub struct Settings {
     /// How much memory the requests that have arrived only in part may take together, in bytes.
     #[doc(hidden)]
     pub upload_memory_bytes: usize,
+    /// How much memory the answers that clients have not read may take together, in bytes.
+    #[doc(hidden)]
+    pub unread_memory_bytes: u64,
     /// The size above which a streamed answer is refused. [`Settings::new`] copies it from
     /// [`Options::max_answer_bytes`], unless that has its default.
     pub max_list_bytes: Option<u64>,
@@ -130,6 +133,7 @@ impl Settings {
             list_memory_bytes: 256 << 20,
             // A member refuses writes anyway while as much waits for its disk.
             upload_memory_bytes: 256 << 20,
+            unread_memory_bytes: 128 << 20,
             max_list_bytes,
             strict_reconfig_check: true,
             force_new_cluster: false,

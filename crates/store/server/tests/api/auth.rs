@@ -1,5 +1,7 @@
 //! Tests the Auth service: logins, and refusals because of missing permissions.
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use quorate_proto::authpb::Permission;
 use quorate_proto::etcdserverpb::{
     AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
@@ -65,5 +67,33 @@ async fn users_log_in_by_their_passwords_and_do_what_their_roles_allow() {
     status.metadata_mut().insert("token", token.parse().expect("it is ASCII"));
     client.maintenance.status(status).await.expect("whoever is logged in may know");
     assert_eq!(refusal(client.put(put("a", "")).await).0, Code::InvalidArgument);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_flood_of_logins_is_refused_in_part_and_lets_another_client_in() {
+    let (_folder, server, url) = crate::gateway::start(|settings| settings.bcrypt_cost = 10).await;
+    let connect =
+        || AuthClient::new(client::connect(&url.to_string(), TEST_TIMEOUT).expect("it is a URL"));
+    let (name, password) = ("root".to_owned(), "secret".to_owned());
+    let login = AuthenticateRequest { name: name.clone(), password: password.clone() };
+    let mut auth = connect();
+    let user = AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() };
+    auth.user_add(user).await.expect("it is added");
+    let grant = AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() };
+    auth.user_grant_role(grant).await.expect("it is granted");
+    auth.auth_enable(AuthEnableRequest {}).await.expect("it is on");
+
+    let log_in = async |mut client: AuthClient<_>| client.authenticate(login.clone()).await;
+    let flooder = connect();
+    let mut flood = FuturesUnordered::from_iter((0..1_000).map(|_| log_in(flooder.clone())));
+    let refused = loop {
+        if let Err(refused) = flood.next().await.expect("the queue does not take all") {
+            break refused;
+        }
+    };
+    assert_eq!(refused.message(), "etcdserver: too many requests");
+    log_in(auth).await.expect("it has a place in the full queue");
+    drop(flood);
     server.stop().await;
 }

@@ -19,6 +19,7 @@ use crate::support::{
     Client, Running, TEST_TIMEOUT, alone, free_urls, get, put, refusal, until_ok,
 };
 use crate::tls_and_http::{ask, encrypted, write};
+use crate::watches::{WatchStream, prefix};
 
 /// The preface of HTTP/2, and a frame without settings.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
@@ -188,8 +189,9 @@ async fn a_connection_beyond_the_limit_gets_an_error_while_the_others_are_served
     .await;
     let mut first = server.client();
     first.put(put("a", "1")).await.expect("it is written");
-    let mut second = connect(&server.client_url, PREFACE).await;
-    next_frame(&mut second).await;
+    // A connection with a call under way is not idle.
+    let _watching = WatchStream::open(&mut first, &[]).await;
+    let second = WatchStream::open(&mut server.client(), &[]).await;
 
     let (code, text) = refusal(server.client().range(get("a")).await);
     assert_eq!(code, Code::Unavailable);
@@ -204,6 +206,20 @@ async fn a_connection_beyond_the_limit_gets_an_error_while_the_others_are_served
 
     drop(second);
     until_ok(async || server.client().range(get("a")).await).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn an_idle_connection_makes_way_for_a_client_and_one_with_a_watch_does_not() {
+    let folder = TempDir::new().expect("a folder");
+    let server = start(&folder, |it| it.connections.max_client_connections = 2).await;
+    let mut watching = WatchStream::open(&mut server.client(), &[]).await;
+    let mut idle = connect(&server.client_url, PREFACE).await;
+    next_frame(&mut idle).await;
+    until_ok(async || server.client().put(put("a", "1")).await).await;
+    closed(idle).await;
+    watching.create(prefix("a", "b")).await;
+    assert!(watching.try_receive().await.expect("it goes on").created);
     server.stop().await;
 }
 

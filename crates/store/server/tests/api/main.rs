@@ -34,4 +34,5 @@ mod sick_members;
 mod stalled_uploads;
 mod support;
 mod tls_and_http;
+mod unread_answers;
 mod watches;

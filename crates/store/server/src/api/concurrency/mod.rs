@@ -20,7 +20,7 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::{Code, Status};
 
 use super::{Api, Caller, wrong_kind};
-use crate::member_channel::{ConnectionId, MemberStopped, Refusal, WatchStream};
+use crate::member_channel::{MemberStopped, Refusal, WatchStream};
 
 /// The pause before a request is retried after a transient refusal.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -165,7 +165,7 @@ impl Api {
         caller: &Caller,
         watch: WatchRequest,
     ) -> Result<WatchStream, Refusal> {
-        let stream = self.open_stream(ConnectionId::default()).await?;
+        let stream = self.open_stream(None).await?;
         let identify = caller.clone().into_token().map(StreamRequest::Identify);
         let begin = [StreamRequest::Room(WATCH_CREDIT_BYTES), StreamRequest::Create(watch)];
         for request in identify.into_iter().chain(begin) {

@@ -122,9 +122,12 @@ async fn serve(
         None
     };
     let write = async {
+        let call = connection.call.clone();
         let mut answers = gateway.call(method, headers, body, connection).await;
         while let Some(answer) = answers.next().await {
-            sink.send(to_text(method, answer)).await?;
+            let text = to_text(method, answer);
+            let _charge = call.as_ref().map(|call| call.hand_over(text.len() as u64));
+            sink.send(text).await?;
         }
         Ok::<_, Error>(())
     };

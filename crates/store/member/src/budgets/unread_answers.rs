@@ -17,6 +17,8 @@ pub const CHECK_INTERVAL_NS: u64 = 100_000_000;
 const READING_TIME_NS: u64 = 30_000_000_000;
 /// A client is behind once it has lost this much time against that pace.
 const MAX_LAG_NS: u64 = 1_000_000_000;
+/// The same while clients hold twice the budget. Watches can add about a gigabyte in a second.
+const URGENT_LAG_NS: u64 = 300_000_000;
 /// What each client may hold even if the budget is used up. Its socket buffers as much.
 const ALLOWANCE_BYTES: u64 = 256 << 10;
 /// An answer counts as expected up to twice its reservation, and this much more.
@@ -145,10 +147,12 @@ impl<C: Copy + Ord> AnswerBudget<C> {
     pub fn evictions(&self, is_awaited: bool) -> Vec<C> {
         // One answer may exceed the budget. But watches fill it without ever waiting.
         let largest = self.holders.values().map(|holder| holder.largest).max().unwrap_or(0);
-        if !is_awaited && self.held_bytes <= self.max_bytes + largest {
+        let usual_bytes = self.held_bytes.saturating_sub(largest);
+        if !is_awaited && usual_bytes <= self.max_bytes {
             return Vec::new();
         }
-        let behind = self.holders.iter().filter(|(_, holder)| holder.lag_ns >= MAX_LAG_NS);
+        let max_lag_ns = if usual_bytes / 2 > self.max_bytes { URGENT_LAG_NS } else { MAX_LAG_NS };
+        let behind = self.holders.iter().filter(|(_, holder)| holder.lag_ns >= max_lag_ns);
         let mut behind = Vec::from_iter(behind.map(|(client, holder)| (holder.unread, *client)));
         behind.sort_by_key(|(unread, _)| Reverse(*unread));
         let mut left: u64 = behind.iter().map(|(unread, _)| unread).sum();

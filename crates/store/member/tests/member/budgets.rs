@@ -76,6 +76,15 @@ fn the_largest_clients_that_are_behind_make_way_and_one_that_reads_does_not() {
 }
 
 #[test]
+fn a_client_has_less_time_while_twice_the_budget_is_held() {
+    for (pieces, evicted) in [(150, vec![]), (250, vec!['a'])] {
+        let mut budget = holding(&vec![('a', 1); pieces]);
+        (0..4).for_each(|_| budget.note_sent('a', 0));
+        assert_eq!(budget.evictions(false), evicted);
+    }
+}
+
+#[test]
 fn an_estimate_covers_the_answer_and_is_less_than_three_times_as_large() {
     let large = &*"x".repeat(2_000).leak();
     let all = RangeRequest { key: "a".into(), range_end: "z".into(), ..RangeRequest::default() };

@@ -1,12 +1,29 @@
 //! Translates a member's answers to messages of etcd's KV service.
 
+use quorate_member::ResponseBody;
 use quorate_mvcc::{
     DeleteRangeResponse, KeyValue, LeaseId, PutResponse, RangeResponse, ResponseOp, Revision,
     TxnResponse,
 };
 use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::ResponseHeader;
+use quorate_proto::etcdserverpb::response_op::Response;
 use quorate_proto::mvccpb;
+
+use super::wrong_kind;
+
+/// The answer to a range, a put, a delete or a transaction.
+pub(crate) fn from_body(header: ResponseHeader, body: ResponseBody) -> Response {
+    match body {
+        ResponseBody::Range(range) => Response::ResponseRange(from_range(header, range)),
+        ResponseBody::Put(put) => Response::ResponsePut(from_put(header, put)),
+        ResponseBody::DeleteRange(delete) => {
+            Response::ResponseDeleteRange(from_delete_range(header, delete))
+        }
+        ResponseBody::Txn(txn) => Response::ResponseTxn(from_txn(header, txn)),
+        other => wrong_kind("request about keys", &other),
+    }
+}
 
 pub(super) fn from_range(header: ResponseHeader, range: RangeResponse) -> pb::RangeResponse {
     pb::RangeResponse {
@@ -42,7 +59,6 @@ pub(super) fn from_txn(header: ResponseHeader, txn: TxnResponse) -> pb::TxnRespo
 
 /// As in etcd, headers within a transaction have only the revision.
 fn from_operation(operation: ResponseOp) -> pb::ResponseOp {
-    use pb::response_op::Response;
     let header = |revision: Revision| ResponseHeader { revision: revision.0, ..Default::default() };
     let response = match operation {
         ResponseOp::Range(range) => {

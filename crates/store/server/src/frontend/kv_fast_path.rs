@@ -14,6 +14,7 @@ use hyper::body::{Body as HttpBody, Frame};
 use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Request, Response};
 use prost::Message;
+use quorate_member::budgets::answer_bytes;
 use quorate_proto::etcdserverpb as pb;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
@@ -24,14 +25,18 @@ use tonic::metadata::MetadataMap;
 use tonic::{Status, Streaming};
 
 use super::handler_trait::ResponseFuture;
-use super::large_range_encoding::{self, Format, PROTOBUF};
+use super::large_range_encoding::{self, Format, PROTOBUF, whole_answer};
 use super::message_limits::LimitedMessages;
 use crate::api::kv::{KvService, Unary};
+use crate::api::kv_responses;
 use crate::api::large_range::{List, ListResponse, PendingList};
 use crate::member_channel::CallAccount;
 use crate::net::codec::{Codec, framed};
 use crate::net::stubs::etcdserverpb::kv_server::KvServer;
 use crate::slow_log::RequestTimer;
+
+/// A larger answer is encoded while its client reads it.
+const MAX_WHOLE_BYTES: u64 = 256 << 10;
 
 /// The KV service, and tonic's server as the fallback.
 pub(crate) struct KvFastPath {
@@ -140,6 +145,10 @@ impl Call {
         pending: Result<PendingList, Status>,
     ) -> Result<Response<Body>, Status> {
         let (header, scan) = match pending?.answer().await? {
+            (header, ListResponse::Whole(body)) if answer_bytes(&body) > MAX_WHOLE_BYTES => {
+                let response = kv_responses::from_body(header, body);
+                return Ok(self.in_chunks(whole_answer::body(response, *self.format)?));
+            }
             (header, ListResponse::Whole(body)) => {
                 return Ok(respond(whole(framed(&U::to_client(header, body))?)));
             }
@@ -148,12 +157,15 @@ impl Call {
         // Boxed, to keep the futures of the many small calls small.
         Box::pin(async move {
             let list = List::begin(self.service.api.clone(), header, scan).await;
-            let mut response =
-                respond(large_range_encoding::body(list, *self.format, self.deadline).await?);
-            response.extensions_mut().insert(self.format);
-            Ok(response)
+            Ok(self.in_chunks(large_range_encoding::body(list, *self.format, self.deadline).await?))
         })
         .await
+    }
+
+    fn in_chunks(&self, body: Body) -> Response<Body> {
+        let mut response = respond(body);
+        response.extensions_mut().insert(self.format);
+        response
     }
 }
 

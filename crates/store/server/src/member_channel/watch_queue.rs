@@ -32,6 +32,7 @@ struct WatchQueue {
     responses: VecDeque<QueuedResponse>,
     /// The stream's task, if it is parked and no wake-up is scheduled.
     waiting: Option<Waker>,
+    /// Whether either end is gone.
     is_closed: bool,
     /// The credit of all responses.
     bytes: u64,
@@ -73,6 +74,9 @@ impl Sender {
         let credit = result.as_ref().map_or(0, |response| response.response.size() as u64);
         let mut queued = QueuedResponse { result, credit };
         let mut queue = lock(&self.0);
+        if queue.is_closed {
+            return None;
+        }
         let bytes = queue.bytes + credit;
         queue.set_bytes(bytes);
         if !queue.responses.back_mut().is_some_and(|last| last.merge(&mut queued)) {
@@ -109,6 +113,13 @@ impl Receiver {
             return Poll::Pending;
         }
         Poll::Ready(queued)
+    }
+}
+
+impl Drop for Receiver {
+    /// The member may send much more before it learns that the stream has ended.
+    fn drop(&mut self) {
+        *lock(&self.0) = WatchQueue { is_closed: true, ..WatchQueue::default() };
     }
 }
 
@@ -199,6 +210,15 @@ mod tests {
             change(1, 6, large, false),
         ];
         assert_eq!(received(sent).len(), 6);
+    }
+
+    #[test]
+    fn a_queue_keeps_nothing_for_a_stream_that_has_ended() {
+        let (sender, receiver) = open(None);
+        assert!(sender.send(Ok(change(1, 2, 9, false))).is_none());
+        drop(receiver);
+        assert!(sender.send(Ok(change(1, 3, 9, false))).is_none());
+        assert!(lock(&sender.0).responses.is_empty());
     }
 
     #[test]

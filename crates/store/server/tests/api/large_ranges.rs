@@ -1,5 +1,6 @@
 //! Tests answers that are streamed: larger than the server's memory for them, and to slow clients.
 
+use futures_util::SinkExt as _;
 use http_body_util::BodyExt as _;
 use hyper::Request;
 use hyper::body::Incoming;
@@ -19,6 +20,7 @@ use tokio::time::timeout;
 use tonic::codec::CompressionEncoding;
 use tonic::{Code, Status};
 
+use crate::gateway;
 use crate::grpc_framing::framed;
 use crate::http_client;
 use crate::metrics::until_metric;
@@ -141,8 +143,12 @@ async fn the_gateway_streams_the_text_of_a_whole_answer() {
     let write = json!([{ "request_put": { "key": "aw==" } }]);
     let whole = post("txn", json!({ "success": reads, "failure": write })).await;
     assert_eq!(streamed.header("transfer-encoding"), Some("chunked"));
-    assert!(whole.header("content-length").is_some() && streamed.body == whole.body);
+    assert!(streamed.body == whole.body);
     until_counted(&server, "Txn", "OK", 2.0).await;
+    // Only over a WebSocket is the answer encoded at once too.
+    let mut socket = gateway::open(&server.client_url, "kv/txn", ("cookie", "a=b")).await;
+    socket.send(json!({ "success": reads }).to_string().into()).await.expect("it is open");
+    assert!(gateway::receive(&mut socket).await.to_string() == streamed.body);
     assert!(
         post("range", page).await.json()["kvs"]
             == whole.json()["responses"][0]["response_range"]["kvs"]

@@ -8,8 +8,12 @@ use hyper::client::conn::http2;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
+use quorate_proto::etcdserverpb::response_op::Response as Answer;
 use quorate_proto::etcdserverpb::watch_request::RequestUnion;
-use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, WatchCreateRequest, WatchRequest};
+use quorate_proto::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, WatchCreateRequest, WatchRequest,
+};
+use serde_json::json;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
@@ -18,7 +22,7 @@ use tonic::Code;
 
 use crate::gateway::start;
 use crate::grpc_framing::framed;
-use crate::http_client::connect;
+use crate::http_client::{connect, request};
 use crate::support::{Running, TEST_TIMEOUT, get, put, range, until_ok};
 use crate::watches::prefix;
 
@@ -124,5 +128,61 @@ async fn large_writes_take_turns_and_one_that_is_refused_has_no_effect() {
     let count = server.client().range(get("count")).await.expect("it is read").kvs[0].version;
     assert_eq!(count as usize, answers.iter().flatten().count());
     assert!(count > 1);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_large_answer_of_a_write_comes_in_chunks_with_each_key_in_its_place() {
+    let (_folder, server) = filled(3).await;
+    let mut client = server.client();
+    let mut kvs = Vec::new();
+    for key in ["s0", "s1", "s2"] {
+        client.put(put(key, key)).await.expect("it is written");
+        kvs.extend(client.range(get(key)).await.expect("it is read").kvs);
+    }
+    let large = client.range(get("k0")).await.expect("it is read").kvs.remove(0);
+    let txn = |operations: Vec<Operation>| TxnRequest {
+        success: operations.into_iter().map(|it| RequestOp { request: Some(it) }).collect(),
+        ..TxnRequest::default()
+    };
+    let delete = DeleteRangeRequest { key: "s0".into(), range_end: "s2".into(), prev_kv: true };
+    let answer = client.txn(txn(vec![
+        Operation::RequestPut(PutRequest { prev_kv: true, ..put("k0", "") }),
+        Operation::RequestPut(PutRequest { prev_kv: true, ..put("new", "") }),
+        Operation::RequestTxn(txn(vec![Operation::RequestDeleteRange(delete)])),
+        Operation::RequestRange(range("s", "t")),
+    ]));
+    let answers = answer.await.expect("it is applied").responses;
+    let answers = Vec::from_iter(answers.into_iter().filter_map(|it| it.response));
+    let [
+        Answer::ResponsePut(old),
+        Answer::ResponsePut(new),
+        Answer::ResponseTxn(nested),
+        Answer::ResponseRange(rest),
+    ] = &answers[..]
+    else {
+        panic!("each operation has its answer")
+    };
+    let Some(Answer::ResponseDeleteRange(deleted)) = &nested.responses[0].response else {
+        panic!("the delete has its answer")
+    };
+    assert!(old.prev_kv == Some(large) && new.prev_kv.is_none());
+    assert_eq!((deleted.deleted, &deleted.prev_kvs[..]), (2, &kvs[..2]));
+    assert_eq!((rest.count, &rest.kvs[..]), (1, &kvs[2..]));
+
+    let post = async |method: &str, body: serde_json::Value| {
+        let line = format!("POST /v3/kv/{method}");
+        request(&server.client_url, &line, &[], &body.to_string()).await
+    };
+    let before = post("range", json!({ "key": "azE=", "range_end": "dA==" })).await.json();
+    let operations = json!([
+        { "request_put": { "key": "azE=", "prev_kv": true } },
+        { "request_delete_range": { "key": "azI=", "range_end": "dA==", "prev_kv": true } },
+    ]);
+    let answer = post("txn", json!({ "success": operations })).await;
+    assert_eq!(answer.header("transfer-encoding"), Some("chunked"));
+    let (answers, before) = (&answer.json()["responses"], before["kvs"].as_array().expect("keys"));
+    assert!(answers[0]["response_put"]["prev_kv"] == before[0]);
+    assert!(answers[1]["response_delete_range"]["prev_kvs"] == json!(before[1..]));
     server.stop().await;
 }

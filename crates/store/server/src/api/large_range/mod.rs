@@ -5,7 +5,7 @@
 //!
 //! A read of more than about 64 KiB is a list. In one message it may have 4 GiB, or
 //! `--max-answer-bytes` if that is set, while `RangeStream` has no limit. Answers to writes, and
-//! answers over a WebSocket, are not streamed: `--max-answer-bytes` bounds each, and the
+//! answers over a WebSocket, are built at once: `--max-answer-bytes` bounds each, and the
 //! [budget of unread answers](quorate_member::budgets::AnswerBudget) all together.
 
 mod memory_budget;

@@ -22,15 +22,19 @@ fn envelope(outline: Outline) -> Result<Envelope, Status> {
     let (name, bytes) = match outline.response {
         Response::ResponseRange(range) => ("etcdserverpb.RangeResponse", range.encode_to_vec()),
         Response::ResponseTxn(txn) => ("etcdserverpb.TxnResponse", txn.encode_to_vec()),
-        other => unreachable!("a list has {other:?}"),
+        Response::ResponsePut(put) => ("etcdserverpb.PutResponse", put.encode_to_vec()),
+        Response::ResponseDeleteRange(delete) => {
+            ("etcdserverpb.DeleteRangeResponse", delete.encode_to_vec())
+        }
     };
     let kind = proto_descriptors::services().get_message_by_name(name).expect("the service has it");
     // An outline contains no user data and no line break, so line breaks can mark the gaps.
-    let json = to_json(&kind, &bytes[..])?.replace("\"kvs\":[{}]", "\"kvs\":[\n]");
+    let json = to_json(&kind, &bytes[..])?;
+    let json = json.replace("kvs\":[{}]", "kvs\":[\n]").replace("prev_kv\":{}", "prev_kv\":\n");
     Ok(json.lines().map(Vec::from).collect())
 }
 
-fn key_value(kv: &KeyValue, json: &mut Vec<u8>) {
+fn key_value(_field: u32, kv: &KeyValue, json: &mut Vec<u8>) {
     let mut write = || {
         let KeyValue { key, create_revision, mod_revision, version, value, lease } = kv;
         write!(json, r#"{{"key":"{}""#, Base64Display::new(key, &STANDARD))?;

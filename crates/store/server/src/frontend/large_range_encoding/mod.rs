@@ -4,6 +4,7 @@
 //! the task can still time out and free the list's memory.
 
 mod protobuf;
+pub(super) mod whole_answer;
 
 use bytes::Bytes;
 use http_body_util::StreamBody;
@@ -33,7 +34,8 @@ pub(super) type Envelope = Vec<Vec<u8>>;
 #[derive(Clone, Copy)]
 pub(super) struct Format {
     pub(super) envelope: fn(Outline) -> Result<Envelope, Status>,
-    pub(super) key_value: fn(&KeyValue, &mut Vec<u8>),
+    /// Takes the number of the key's field first.
+    pub(super) key_value: fn(u32, &KeyValue, &mut Vec<u8>),
     /// Separates two keys of a range.
     pub(super) separator: &'static [u8],
     /// Whether trailers carry the final status. Otherwise a failure aborts the body.
@@ -110,7 +112,7 @@ impl Writer<'_> {
                 } else {
                     self.write_envelope();
                 }
-                (self.format.key_value)(&from_key_value(kv), &mut self.chunk);
+                (self.format.key_value)(protobuf::KVS_FIELD, &from_key_value(kv), &mut self.chunk);
                 if self.chunk.len() >= CHUNK_BYTES {
                     self.flush().await;
                 }

@@ -11,18 +11,19 @@ use super::{Envelope, Format};
 use crate::api::large_range::Outline;
 use crate::net::codec::prefix;
 
-/// The numbers of `RangeResponse.kvs`, `TxnResponse.responses`, and two fields of `ResponseOp`.
-const KVS_FIELD: u32 = 2;
+/// The numbers of the fields for keys in the responses to a range, a put and a delete.
+pub(super) const KVS_FIELD: u32 = 2;
+pub(super) const PREV_KV_FIELD: u32 = 2;
+pub(super) const PREV_KVS_FIELD: u32 = 3;
+/// The numbers of `TxnResponse.responses`, and of the fields of `ResponseOp`.
 const RESPONSES_FIELD: u32 = 3;
 const RANGE_FIELD: u32 = 1;
+const PUT_FIELD: u32 = 2;
+const DELETE_FIELD: u32 = 3;
 const TXN_FIELD: u32 = 4;
 
-pub(in crate::frontend) const PROTOBUF: Format = Format {
-    envelope,
-    key_value: |kv, bytes| message::encode(KVS_FIELD, kv, bytes),
-    separator: b"",
-    has_trailers: true,
-};
+pub(in crate::frontend) const PROTOBUF: Format =
+    Format { envelope, key_value: message::encode, separator: b"", has_trailers: true };
 
 /// The encoded size of a key. A field's tag takes a byte, and a field that is zero is omitted.
 pub(super) fn size(kv: &KeyValue, value_len: usize) -> u64 {
@@ -58,25 +59,39 @@ impl Encoded {
             Response::ResponseRange(range) => {
                 let before = RangeResponse { header: range.header, ..RangeResponse::default() };
                 let behind = RangeResponse { header: None, kvs: Vec::new(), ..range };
-                let len = sizes.next().expect("a range with keys has a size");
-                let gap = Encoded { envelope: vec![Vec::new(); 2], len };
                 Encoded::new(before.encode_to_vec())
-                    .then(gap)
+                    .then(Encoded::gap(sizes))
                     .then(Encoded::new(behind.encode_to_vec()))
+            }
+            Response::ResponsePut(mut put) => {
+                let gap = put.prev_kv.take().map(|_| Encoded::gap(sizes));
+                gap.into_iter().fold(Encoded::new(put.encode_to_vec()), Encoded::then)
+            }
+            Response::ResponseDeleteRange(mut delete) => {
+                let gap = delete.prev_kvs.pop().map(|_| Encoded::gap(sizes));
+                gap.into_iter().fold(Encoded::new(delete.encode_to_vec()), Encoded::then)
             }
             Response::ResponseTxn(mut txn) => {
                 let responses =
                     std::mem::take(&mut txn.responses).into_iter().filter_map(|op| op.response);
                 responses.fold(Encoded::new(txn.encode_to_vec()), |message, response| {
-                    let is_txn = matches!(response, Response::ResponseTxn(_));
-                    let field = if is_txn { TXN_FIELD } else { RANGE_FIELD };
+                    let field = match response {
+                        Response::ResponseRange(_) => RANGE_FIELD,
+                        Response::ResponsePut(_) => PUT_FIELD,
+                        Response::ResponseDeleteRange(_) => DELETE_FIELD,
+                        Response::ResponseTxn(_) => TXN_FIELD,
+                    };
                     message.then(
                         Encoded::of(response, sizes).in_field(field).in_field(RESPONSES_FIELD),
                     )
                 })
             }
-            other => unreachable!("a list has {other:?}"),
         }
+    }
+
+    fn gap(sizes: &mut impl Iterator<Item = u64>) -> Encoded {
+        let len = sizes.next().expect("each placeholder has a size");
+        Encoded { envelope: vec![Vec::new(); 2], len }
     }
 
     fn in_field(self, number: u32) -> Encoded {

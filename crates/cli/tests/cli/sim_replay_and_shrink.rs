@@ -273,7 +273,7 @@ fn a_scenario_with_a_mistake_is_refused_with_file_line_and_remedy() {
     $ quorate sim smok
     --- stderr
     error: there is no scenario 'smok'
-    help:  did you mean 'smoke'? Give one of components, smoke, partition-leader, crash-loop, clock-skew, power-loss, alone, quota, disk-faults, fetched, membership-churn, lease-reads, auth, watches, dense, dense-copies, dense-groups, dense-repairs, large, swarm, long, or the path of a .toml file
+    help:  did you mean 'smoke'? Give one of components, smoke, partition-leader, crash-loop, clock-skew, power-loss, alone, quota, disk-faults, fetched, membership-churn, lease-reads, auth, watches, dense, dense-copies, dense-groups, dense-repairs, endings, large, swarm, long, or the path of a .toml file
     --- exit code 2
     "#);
 }

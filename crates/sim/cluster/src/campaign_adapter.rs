@@ -15,7 +15,7 @@ use quorate_engine::{NodeId, ScheduledFault, Seed};
 
 use crate::chronicle::{self, Happening};
 use crate::nodes::NodeKind;
-use crate::schedule::{self, ClusterPlan, Intervention, LimitsPlan, Schedule, SnapshotPlan};
+use crate::schedule::{self, Aim, ClusterPlan, Intervention, LimitsPlan, Schedule, SnapshotPlan};
 use crate::sent_requests::SentRequests;
 use crate::{run, shrink};
 
@@ -124,6 +124,7 @@ pub(crate) fn describe(schedule: &Schedule, interventions: &[Intervention]) -> V
     }
     let mut lines = vec![first];
     lines.extend(schedule.faults.iter().map(|fault| schedule.describe_fault(fault)));
+    lines.extend(schedule.aftermath.aim.as_ref().map(Aim::describe));
     let sent = SentRequests::of(schedule, interventions);
     lines.extend(schedule.operator.operations.iter().map(|change| sent.of_operator(change)));
     let mut operations = sent.of_clients();

@@ -6,6 +6,7 @@
 //!
 //! The scenario's name enters the draws, so one seed gives unrelated runs in different scenarios.
 
+mod aim;
 mod holds;
 mod random_cluster_settings;
 mod run_length;
@@ -116,6 +117,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     add_last_death(nemesis, &mut schedule);
     schedule.phases.at_rest = at_rest::draw(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
+    schedule.aftermath.aim = aim::draw(spec, draw, &schedule);
     variations::draw(spec, draw, &mut schedule);
     extend_budget_for_catch_up::allow_for(&mut schedule);
     schedule

@@ -470,6 +470,17 @@ fn disks_and_work_are_delayed_and_a_disk_hangs_only_with_their_tables() {
 }
 
 #[test]
+fn a_scenario_sets_the_aim() {
+    assert!(with_tables("").iter().all(|it| it.aftermath.aim.is_none()));
+    for schedule in with_tables("aim = { leader = '100%', states = ['joint'], rot = '100%' }") {
+        let aim = schedule.aftermath.aim.expect("each run has one");
+        assert!(aim.at_leader && aim.states == ["joint"] && aim.rot > 0, "{aim:?}");
+    }
+    let error = Scenario::read("s.toml", "about = 'a'\naim.states = ['asleep']").unwrap_err();
+    assert!(error.to_string().contains("there is no state 'asleep'; name some of "), "{error}");
+}
+
+#[test]
 fn each_shipped_scenario_delays_disks_and_lets_one_hang() {
     for scenario in Scenario::shipped() {
         let spec = scenario.spec();

@@ -11,7 +11,7 @@ use super::leases::HoldersSpec;
 use super::locks::LockersSpec;
 use super::membership::{FalseAlarmsSpec, MembershipSpec, TransfersSpec};
 use super::table_macro::{ms, table};
-use super::variations::{DelaysSpec, HungDiskSpec, StepsSpec, TuningSpec};
+use super::variations::{AimSpec, DelaysSpec, HungDiskSpec, StepsSpec, TuningSpec};
 use super::watches::WatchersSpec;
 use crate::engine::nemesis::{
     ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
@@ -109,6 +109,10 @@ pub(crate) struct Spec {
     /// Lets one member's disk hang when the other faults end, if the others are a quorum. They have
     /// to recover beside it.
     pub(crate) hung_disk: Option<HungDiskSpec>,
+    /// [Ends the faults early](../internals/simulator.md#aimed-endings), when a member is in a rare
+    /// pair of states. Its disk then hangs in the runs of `hung_disk.share`. In the other runs of
+    /// `phases.absent`, it stays down or half connected.
+    pub(crate) aim: Option<AimSpec>,
     /// Makes some faults wait for a trigger point, and injects them into the member that reaches
     /// it. Use it to hit windows that are too short for random timing.
     pub(crate) triggers: Option<TriggersSpec>,
@@ -154,6 +158,7 @@ pub(crate) struct Reachable(pub(crate) String);
 /// The marks that the cluster can reach. [`Count`]s of faults and their effects count as well.
 const MARKS: &[&str] = &[
     "absent-needed",
+    "aim-met",
     "came-to-rest",
     "came-to-rest-again",
     "configuration-rolled-back",
@@ -164,6 +169,7 @@ const MARKS: &[&str] = &[
     "joint-entered",
     "joint-left",
     "joint-left-by-another-leader",
+    "last-copy-left",
     "leader-removed",
     "learner-promoted",
     "deleted-in-steps",

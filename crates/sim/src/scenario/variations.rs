@@ -99,3 +99,31 @@ table! {
         ]),
     }
 }
+
+table! {
+    /// `[aim]`
+    AimSpec {
+        /// The share of runs that have an aim.
+        ///
+        /// Default: `"100%"`.
+        share: Ppm = Ppm::ALL => "single",
+        /// The share of those that aim at the leader. The others aim at a follower, which is helped
+        /// to win an election if its reads or its store's queue hang.
+        ///
+        /// Default: `"50%"`.
+        leader: Ppm = Ppm(500_000) => "single",
+        /// The transient states that the member has to be in at once, such as
+        /// `["snapshot-sending", "store-writing"]`. If left out, any pair that is new in the run will
+        /// do.
+        states: Vec<String> = Vec::new(),
+        /// The share of aims at which the member's store also rots, in up to 16 places.
+        ///
+        /// Default: `"0%"`.
+        rot: Ppm = Ppm(0) => "single",
+        /// The share of aims at which one record rots in all stores but one. Outside the runs of
+        /// `phases.unlimited_damage`, a quorum of them is spared.
+        ///
+        /// Default: `"0%"`.
+        last_copy: Ppm = Ppm(0) => "single",
+    }
+}

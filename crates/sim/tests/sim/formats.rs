@@ -63,6 +63,9 @@ fn impossible_settings_are_refused_with_a_remedy() {
         ("disk_delays.log = { share_ppm = 1, longest_ns = 0 }", "log.longest_ns of 0"),
         ("tuning = [{ chunk_bytes = 0 }]", "give at least 256"),
         ("aftermath.hung_disk = { prefers_leader = true, node = 50, part = 'reads' }", "names n50"),
+        ("aftermath.aim = { states = ['asleep'] }", "there is no state 'asleep': name some of "),
+        ("aftermath.aim = { rot = 1001 }", "give at most 1000"),
+        ("aftermath.aim.last_copy = { keeper = 50, age = 0 }", "names n50"),
         ("aftermath.outsider = [{ node = 0, cut = [[1, 1]] }]", "name n0 at one of its ends"),
     ] {
         let mut table = toml::Table::try_from(&schedule).expect("it can be written");

@@ -114,6 +114,16 @@ impl MemberDisk {
         assert_eq!(under_way, None, "a queue has one batch under way at a time");
     }
 
+    /// Whether a batch that was under way when the store's queue began to hang does not end, like a
+    /// sync that never returns. An empty batch takes its place when the queue goes on.
+    pub(super) fn holds_back(&mut self, batch: BatchId) -> bool {
+        let is_held = self.hung == Some(DiskPart::StoreQueue) && self.store_batch == Some(batch);
+        if is_held {
+            self.held_operations = Some(Vec::new());
+        }
+        is_held
+    }
+
     /// Returns the queue that has completed the batch.
     pub(super) fn complete(&mut self, batch: BatchId, io: &mut Io<'_>) -> DiskQueue {
         if self.log_batch.take_if(|log| *log == batch).is_none() {

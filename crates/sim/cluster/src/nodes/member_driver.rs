@@ -356,6 +356,11 @@ impl MemberNode {
         {
             return self.handle_reads(now, timer, io);
         }
+        if let Input::Disk { token, result: Ok(()) } = input
+            && self.disk.holds_back(BatchId(token))
+        {
+            return;
+        }
         // A frame of a stream may never reach the member.
         if !matches!(input, Input::Message { message: Message::Stream { .. }, .. }) {
             self.read_clock(now);

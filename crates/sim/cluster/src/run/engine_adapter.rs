@@ -17,6 +17,8 @@ use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
 
+use super::aim_watch::AimWatch;
+use super::aimed_ending::AimedEnding;
 use super::state_at_step::RewindRequest;
 use super::steering::Steering;
 use super::{Stopped, altered_entries};
@@ -31,7 +33,7 @@ use crate::nodes::{
     to_node, to_raft_id,
 };
 use crate::run_phase::Phase;
-use crate::schedule::{DiskPart, Intervention, PlannedChange, Schedule};
+use crate::schedule::{DiskPart, Intervention, MessageKind, PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
 pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
@@ -68,6 +70,14 @@ pub(crate) struct Cluster {
     pub(super) stopped: BTreeSet<NodeId>,
     /// The member of whose disk a part hangs, which its driver plays.
     pub(super) hung: Option<(NodeId, DiskPart)>,
+    /// Looks for the step that meets the schedule's aim, until that has come.
+    pub(super) aim_watch: Option<AimWatch>,
+    /// What has begun at that step, until the phase of faults is over.
+    pub(super) ending: Option<AimedEnding>,
+    /// The only member whose pre-votes arrive, and until when.
+    pub(super) favoured: Option<(NodeId, WorldTime)>,
+    /// The only bytes that rot may hit, while a record is damaged.
+    pub(super) aimed_bytes: Option<Exposed>,
     /// The request for the members' state after a step, if the run is repeated for that.
     pub(super) rewound: Option<RewindRequest>,
     /// The member whose entries are altered, in [`Phase::Corruption`].
@@ -77,7 +87,7 @@ pub(crate) struct Cluster {
     /// Until when at most the held member's state stays open.
     held_until: WorldTime,
     /// Each member's transient states after its last step.
-    states: Vec<u32>,
+    pub(super) states: Vec<u32>,
     pub(super) pairs: Pairs,
     pub(super) states_by_role: StatesByRole,
 }
@@ -117,6 +127,10 @@ impl Cluster {
             stops_removed_members: schedule.aftermath.removed_members_stop,
             stopped: BTreeSet::new(),
             hung: None,
+            aim_watch: schedule.aftermath.aim.as_ref().map(|aim| AimWatch::new(aim, members)),
+            ending: None,
+            favoured: None,
+            aimed_bytes: None,
             rewound: None,
             altered: None,
             history: None,
@@ -258,6 +272,12 @@ impl Cluster {
                 false
             }
             Message::Peer(message)
+                if self.favoured.is_some_and(|(node, _)| node != from)
+                    && MessageKind::of(message) == MessageKind::PreVote =>
+            {
+                false
+            }
+            Message::Peer(message)
                 if FirstStartMessage::of(message) == Some(FirstStartMessage::HasStarted) =>
             {
                 let (view, shadow) = (member.view(), self.shadow());
@@ -344,6 +364,8 @@ impl System for Cluster {
         if self.shared.phase.is_healed() || self.held_until.as_nanos() < io.recorded_at().0 {
             self.shared.held = None;
         }
+        let is_healed = self.shared.phase.is_healed();
+        self.favoured.take_if(|(_, until)| is_healed || until.as_nanos() < io.recorded_at().0);
         match node {
             ClusterNode::Member(member) => {
                 let states = self.states[io.node().index()];
@@ -448,6 +470,9 @@ impl System for Cluster {
         let allowed =
             self.is_member(node) && self.shadow().may_damage_now(node, files, asked, at_rest);
         let disk = view.disk(node).filter(|_| allowed)?;
+        if let Some(bytes) = &self.aimed_bytes {
+            return Some(vec![bytes.clone()]);
+        }
         let mut parts = exposed(disk, files);
         parts.extend(witness_copy(disk).filter(|_| files == FileKind::Log));
         Some(parts)

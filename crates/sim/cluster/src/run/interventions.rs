@@ -2,15 +2,15 @@
 
 use quorate_engine::World;
 
-use super::Stopped;
 use super::engine_adapter::Cluster;
+use super::{Stopped, aimed_ending};
 use crate::nodes::NodeKind;
 use crate::schedule::Intervention;
 
 /// Runs up to the last intervention.
 pub(super) fn run(world: &mut World<Cluster>) -> Result<(), Stopped> {
     for (intervention, added) in world.system().steering.clone().0 {
-        world.run_until(intervention.at())?;
+        aimed_ending::run_until(world, intervention.at())?;
         match intervention {
             Intervention::Fault(fault) => world.inject(fault).expect("it has been checked"),
             Intervention::Drop { from, to, number, .. } => world.drop_message(from, to, number),

@@ -5,8 +5,8 @@
 //! Then the absent members return, and within the same bound all members have to recover. Some
 //! absent members are not down, but [half connected](super::outsiders).
 //!
-//! In some runs a member's disk hangs, mostly the leader's: all writes, the store's queue, or reads.
-//! It resumes only when the others have served every kind of request.
+//! In some runs a member's [disk hangs](hung_disk), mostly the leader's. What lasts may also have
+//! begun earlier, at an [aimed ending](super::aimed_ending).
 //!
 //! A *prober* is a client that asks only one member, until it gets an answer. Each member has one.
 //! A short run ends as soon as the cluster has recovered.
@@ -20,16 +20,17 @@ use quorate_raft::LogIndex;
 use quorate_vfs::DiskPath;
 use serde_json::json;
 
+use super::aimed_ending::AimedEnding;
 use super::deadline::{Deadline, POLL_INTERVAL};
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
 use super::member_progress::{leader, missing_at_members, running};
 use super::outsiders::Outsiders;
-use super::{PhaseResult, Stopped, quiet_phases};
+use super::{PhaseResult, Stopped, hung_disk, quiet_phases};
 use crate::check_exceptions::Exception;
-use crate::nodes::{ClusterNode, to_node};
+use crate::nodes::ClusterNode;
 use crate::run_phase::Phase;
-use crate::schedule::{DiskPart, Schedule};
+use crate::schedule::Schedule;
 
 /// A run with this much time of faults is a long one.
 const LONG_RUN: Nanos = Nanos::from_secs(4);
@@ -45,51 +46,37 @@ const MAX_FOLLOWER_LAG: Nanos = Nanos::from_secs(1);
 
 /// Heals the cluster, and waits until it has recovered.
 pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
-    let planned = world.system().planned_changes(&world.view());
-    let absent = world.system().shadow().absent(&schedule.phases, planned);
-    if absent.len() < schedule.phases.absent.len() {
-        world.mark("absent-needed");
-        world.mark(Exception::AbsentMemberNeeded.mark());
-    }
-    let outsiders = Outsiders::among(&absent, world, schedule);
-    // A quiet phase demands too much of an outsider, which therefore starts only after it.
-    let mut down =
-        absent.iter().filter(|it| schedule.phases.quiet || !outsiders.nodes.contains(it));
-    down.try_for_each(|node| world.keep_down(*node))?;
-    heal(world, &absent);
-    if schedule.phases.quiet
-        && let Some(missing) = quiet_phases::come_to_rest(world, schedule)?
-    {
+    let aimed = world.system_mut().ending.take();
+    let is_aimed = aimed.is_some();
+    let is_quiet = schedule.phases.quiet && aimed.as_ref().is_none_or(AimedEnding::allows_rest);
+    let (outsiders, mut hung) = match aimed {
+        Some(ending) => (ending.outsiders, ending.hung),
+        None => (end_faults(world, schedule)?, None),
+    };
+    if is_quiet && let Some(missing) = quiet_phases::come_to_rest(world, schedule)? {
         return Ok(Some(
             missing.within("quiet", |text| format!("and with the workload paused, {text}")),
         ));
     }
-    if let Some(missing) = outsiders.run(world, schedule)? {
+    if !is_aimed {
+        outsiders.cut_links(world);
+    }
+    if let Some(missing) = outsiders.outlast(world, schedule)? {
         return Ok(Some(missing));
     }
-    let absent = world.system().absent.clone();
     world.system_mut().enter(Phase::Recovery);
-    let hung = hang_disk(world, schedule);
+    if !is_aimed {
+        hung = hung_disk::hang_as_planned(world, schedule);
+    }
     let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
     let_clients_work(world, schedule)?;
     if let Some(node) = hung {
-        let mut slow = SlowClients::default();
-        let missing = deadline.wait(world, |world, deadline| {
-            slow.wait_for_hash(world, deadline);
-            missing_at_members(world, Some(LogIndex::ZERO))
-        })?;
-        if let Some(missing) = missing {
-            return Ok(Some(missing.about(&[&node]).within("hung-disk", |text| {
-                format!("and while the disk of {node} hangs, {text}")
-            })));
+        if let Some(missing) = hung_disk::outlast(world, node, deadline)? {
+            return Ok(Some(missing));
         }
-        world.resume_disk(node);
-        world.system_mut().hung = None;
-        let now = world.now();
-        world.system_mut().absent.pop();
-        world.system_mut().record_fault(now, json!({ "kind": "disk_resumes", "node": node }));
         deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
     }
+    let absent = world.system().absent.clone();
     let counts = &mut world.system_mut().shared.counts;
     counts.newest_after_heal = counts.newest;
     if !absent.is_empty() {
@@ -113,6 +100,23 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     Ok(missing)
 }
 
+/// Heals all but the members that may be absent, and returns those that will be half connected.
+fn end_faults(world: &mut World<Cluster>, schedule: &Schedule) -> Result<Outsiders, Stopped> {
+    let planned = world.system().planned_changes(&world.view());
+    let absent = world.system().shadow().absent(&schedule.phases, planned);
+    if absent.len() < schedule.phases.absent.len() {
+        world.mark("absent-needed");
+        world.mark(Exception::AbsentMemberNeeded.mark());
+    }
+    let outsiders = Outsiders::among(&absent, world, schedule);
+    // A quiet phase demands too much of an outsider, which therefore starts only after it.
+    let mut down =
+        absent.iter().filter(|it| schedule.phases.quiet || !outsiders.nodes.contains(it));
+    down.try_for_each(|node| world.keep_down(*node))?;
+    heal(world, &absent);
+    Ok(outsiders)
+}
+
 /// Lets the clients write, so that watchers and followers then have something new to catch up with.
 /// A short run goes on as soon as they have.
 fn let_clients_work(world: &mut World<Cluster>, schedule: &Schedule) -> Result<(), Stopped> {
@@ -132,30 +136,8 @@ fn have_clients_worked(world: &World<Cluster>) -> bool {
         && missing_at_members(world, Some(LogIndex::ZERO)).is_none()
 }
 
-/// Lets the schedule's disk hang, if the others can do without its member, which counts as absent.
-fn hang_disk(world: &mut World<Cluster>, schedule: &Schedule) -> Option<NodeId> {
-    let plan = schedule.aftermath.hung_disk?;
-    let leader = leader(world).map(|leader| to_node(leader.view().id));
-    let node = leader.filter(|_| plan.prefers_leader).unwrap_or(plan.node);
-    let system = world.system();
-    let absent = [&system.absent[..], &[node]].concat();
-    let planned = system.planned_changes(&world.view());
-    if system.absent.contains(&node) || system.shadow().needs_any(&absent, planned) {
-        return None;
-    }
-    world.system_mut().absent = absent;
-    match plan.part {
-        DiskPart::BothQueues => world.hang_disk(node),
-        part => world.system_mut().hung = Some((node, part)),
-    }
-    world.mark(if leader == Some(node) { "leaders-disk-hung" } else { "followers-disk-hung" });
-    let now = world.now();
-    world.system_mut().record_fault(now, json!({ "kind": "disk_hangs", "node": node }));
-    Some(node)
-}
-
 /// Heals all nodes but the absent.
-fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
+pub(super) fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
     let everybody = (0..world.nodes() as u32).map(NodeId);
     let present: Vec<NodeId> = everybody.filter(|node| !absent.contains(node)).collect();
     world.system_mut().absent = absent.to_vec();

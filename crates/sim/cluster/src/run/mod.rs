@@ -3,6 +3,8 @@
 //! A run goes through its phases, and each phase after the faults has a
 //! deadline. Invariants check every step; the checker judges the history at the end.
 
+mod aim_watch;
+mod aimed_ending;
 mod altered_entries;
 mod beyond_repair;
 mod committed_log_as_watch;
@@ -11,7 +13,9 @@ mod deadline;
 mod deadline_extensions;
 mod engine_adapter;
 mod history_annotations;
+mod hung_disk;
 mod interventions;
+mod last_copy;
 mod liveness;
 mod member_progress;
 mod outsiders;
@@ -153,7 +157,7 @@ fn run_phases(world: &mut World<Cluster>) -> Option<Failure> {
     judge_phases(world, schedule, |world| {
         interventions::run(world)?;
         let healed = WorldTime::ZERO + schedule.phases.heal_at;
-        world.run_until(healed)?;
+        aimed_ending::run_until(world, healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {
             if beyond_repair::explains(world) {
                 world.mark(Exception::BeyondRepair.mark());
@@ -194,11 +198,20 @@ pub(crate) fn run_prefix(
     until: WorldTime,
 ) -> Result<campaign::Outcome, String> {
     let mut world = build(schedule, &[], u64::MAX)?;
-    let prefix = |world: &mut World<Cluster>| world.run_until(until).map(|()| None);
+    let prefix = |world: &mut World<Cluster>| aimed_ending::run_until(world, until).map(|()| None);
     let failure = judge_phases(&mut world, schedule, prefix);
     let mut outcome = campaign::Outcome::of_world(&mut world, None);
     outcome.set_failure(failure);
     Ok(outcome)
+}
+
+/// The states of the member that meets the schedule's aim, if one does.
+pub(crate) fn states_at_aim(schedule: &Arc<Schedule>) -> Option<Vec<String>> {
+    let mut world = build(schedule, &[], u64::MAX).ok()?;
+    let healed = WorldTime::ZERO + schedule.phases.heal_at;
+    let faults = |world: &mut World<Cluster>| aimed_ending::run_until(world, healed).map(|()| None);
+    judge_phases(&mut world, schedule, faults);
+    world.into_system().ending.map(|ending| ending.states)
 }
 
 fn from_breach(Breach { invariant, symptom }: Breach) -> Failure {

@@ -49,18 +49,25 @@ impl Outsiders {
         outsiders
     }
 
-    /// Lets the outsiders run with their links cut, requires service beside them, and restores the
-    /// links. They are no longer absent then.
-    pub(super) fn run(&self, world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
+    /// Lets the outsiders run with their links cut.
+    pub(super) fn cut_links(&self, world: &mut World<Cluster>) {
         if self.nodes.is_empty() {
-            return Ok(None);
+            return;
         }
         self.cut.iter().for_each(|(from, to)| world.cut_link(*from, *to));
         world.heal(&self.nodes);
         let now = world.now();
         world.system_mut().record_fault(now, json!({ "kind": "links_cut", "links": self.cut }));
+    }
+
+    /// Requires service beside the outsiders, and restores their links. They are no longer absent
+    /// then.
+    pub(super) fn outlast(&self, world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
+        if self.nodes.is_empty() {
+            return Ok(None);
+        }
         world.system_mut().enter(Phase::Recovery);
-        world.run_until(now + schedule.cluster.election_timeout * TIMEOUTS_TO_SETTLE)?;
+        world.run_until(world.now() + schedule.cluster.election_timeout * TIMEOUTS_TO_SETTLE)?;
         world.system_mut().enter(Phase::Recovery);
         let mut slow = SlowClients::default();
         let deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);

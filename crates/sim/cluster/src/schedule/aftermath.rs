@@ -3,6 +3,8 @@
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::Aim;
+
 /// What the faults may leave behind. By default that is nothing which a cluster has to overcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -14,6 +16,9 @@ pub struct Aftermath {
     /// Whether removed members stop, as servers do. Otherwise they keep sending.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub removed_members_stop: bool,
+    /// When the faults end before their time, and which member then suffers what lasts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub aim: Option<Aim>,
     /// The disk that hangs once the faults are over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hung_disk: Option<HungDisk>,
@@ -69,6 +74,9 @@ impl Aftermath {
         if let Some(hung) = &mut self.hung_disk {
             hung.node.0 %= gone.0;
         }
+        if let Some(last_copy) = self.aim.as_mut().and_then(|aim| aim.last_copy.as_mut()) {
+            last_copy.keeper.0 %= gone.0;
+        }
         self.outsiders.retain_mut(|outsider| {
             outsider.cut.retain(|(from, to)| *from != gone && *to != gone);
             !outsider.cut.is_empty()
@@ -78,6 +86,10 @@ impl Aftermath {
     /// `nodes` is the number of members and spares.
     pub(super) fn check(&self, nodes: u32) -> Result<(), String> {
         let mut named = Vec::from_iter(self.hung_disk.map(|hung| hung.node));
+        if let Some(aim) = &self.aim {
+            aim.check()?;
+            named.extend(aim.last_copy.map(|last_copy| last_copy.keeper));
+        }
         for &Outsider { node, ref cut } in &self.outsiders {
             named.push(node);
             for &(from, to) in cut {

@@ -6,6 +6,7 @@
 //! schedule, and so survives a change of the generators.
 
 mod aftermath;
+mod aim;
 mod buffer_sizes;
 mod cluster_config;
 mod disk_delays;
@@ -35,6 +36,7 @@ mod watches;
 use std::collections::BTreeMap;
 
 pub use aftermath::{Aftermath, DiskPart, HungDisk, Outsider};
+pub use aim::{Aim, LastCopy};
 pub use auth::{AuthAction, Keys, Permits};
 pub use buffer_sizes::{Tuning, store_segment_bytes};
 use cluster_config::MAX_DRIFT_PPM;
@@ -300,10 +302,12 @@ impl Schedule {
     /// Whether the contents of a disk may change by themselves, or be read wrongly.
     pub(crate) fn damages_disks(&self) -> bool {
         let planned = self.faults.iter().map(|scheduled| &scheduled.fault);
-        planned.chain(&self.phases.at_rest).any(|fault| match fault {
+        let damages = |fault: &Fault| match fault {
             Fault::MisdirectedRead { .. } => true,
             fault => fault.destroys(),
-        })
+        };
+        planned.chain(&self.phases.at_rest).any(damages)
+            || self.aftermath.aim.as_ref().is_some_and(Aim::damages_disks)
     }
 
     /// The longest time from sending a message to handling it; `None` if the network replays.

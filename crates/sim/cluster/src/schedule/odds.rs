@@ -65,7 +65,7 @@ pub struct Odds {
 }
 
 impl Odds {
-    /// Draws into a schedule that has its cluster, its phases and its faults.
+    /// Draws into a schedule that has its cluster, its phases, its faults and its aim.
     pub fn draw(&self, seed: NoiseSeed, schedule: &mut Schedule) {
         let draws = Draws { odds: self, seed };
         schedule.steps = draws.steps();
@@ -77,6 +77,7 @@ impl Odds {
                 .chance(self.unlimited_damage.0),
             removed_members_stop: (draws.stream("removed-members-stop", 0, 0))
                 .chance(self.removed_members_stop.0),
+            aim: schedule.aftermath.aim.take(),
             hung_disk: draws.hung_disk(schedule.cluster.members),
             outsiders: draws.outsiders(schedule),
         };

@@ -15,13 +15,14 @@ mod clarity;
 mod simplifications;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use quorate_engine::{Nanos, WorldTime, campaign, minimize};
 use simplifications::{
     SIMPLIFICATIONS, THRESHOLD_REDUCTIONS, lower_file_sizes, without_last_member,
 };
 
-use crate::run::{Failure, FailureKind};
+use crate::run::{self, Failure, FailureKind};
 use crate::schedule::{Action, ClientPlan, Floors, PlannedOperation, Schedule, Tuning};
 
 /// A fault phase shorter than an election would not make the failure easier to understand.
@@ -51,6 +52,7 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
         });
         return;
     }
+    name_aimed_states(shrinker);
     remove_what_comes_later(shrinker);
     clarity::prefer_plain_requests(shrinker);
     shrinker.simplify(&SIMPLIFICATIONS);
@@ -95,6 +97,25 @@ pub(crate) fn long_enough(candidate: &Schedule, failure: &Failure) -> Option<Wor
     // Only a whole run has the drills of components.
     let is_of_cluster = !candidate.component_drills().have_caused(failure);
     (is_seen_at_once(failure.kind) && is_early && is_of_cluster).then_some(until)
+}
+
+/// Which pair of states is new changes with nearly every entry that goes. So the aim gets the names
+/// of the states in which it was met, and keeps those that matter.
+fn name_aimed_states(shrinker: &mut Shrinker) {
+    if shrinker.best.aftermath.aim.is_none() {
+        return;
+    }
+    let Some(states) = run::states_at_aim(&Arc::new(shrinker.best.clone())) else { return };
+    let mut attempt = |states: &[String]| {
+        !states.is_empty()
+            && shrinker.attempt_with(|schedule| {
+                let aim = schedule.aftermath.aim.as_mut().expect("it was met");
+                (aim.states, aim.skips) = (states.to_vec(), 0);
+            })
+    };
+    if attempt(&states) {
+        minimize(&states, attempt);
+    }
 }
 
 /// Faults and operations after the violation cannot have caused it.

@@ -1,17 +1,21 @@
 //! Simplifications of a whole schedule: less noise, default or lower settings, fewer members.
 
-use quorate_engine::{Fault, NodeId};
+use quorate_engine::{Fault, Nanos, NodeId};
 
 use crate::schedule::{Delays, DiskDelays, LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES};
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 32] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 36] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
     |schedule| schedule.operator.operations.clear(),
     |schedule| (schedule.phases.absent, schedule.aftermath.outsiders) = (Vec::new(), Vec::new()),
     |schedule| schedule.aftermath.outsiders.clear(),
     |schedule| schedule.aftermath.hung_disk = None,
+    |schedule| schedule.aftermath.aim = None,
+    |schedule| schedule.aftermath.aim.iter_mut().for_each(|aim| aim.after = Nanos::ZERO),
+    |schedule| schedule.aftermath.aim.iter_mut().for_each(|aim| aim.rot = 0),
+    |schedule| schedule.aftermath.aim.iter_mut().for_each(|aim| aim.last_copy = None),
     |schedule| schedule.aftermath.unlimited_damage = false,
     |schedule| schedule.aftermath.removed_members_stop = false,
     |schedule| schedule.disk_delays = DiskDelays::default(),
@@ -116,8 +120,6 @@ fn remove_node(fault: &mut Fault, gone: NodeId) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use quorate_engine::Nanos;
-
     use super::*;
 
     #[test]

@@ -11,7 +11,7 @@ use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::nemesis::MAX_DRIFT;
 use crate::engine::quantity::Within;
-use crate::schedule::{MAX_DELAY, MIN_TIMEOUT, WAL_SEGMENT_BYTES};
+use crate::schedule::{Aim, MAX_DELAY, MIN_TIMEOUT, WAL_SEGMENT_BYTES};
 
 const MAX_MEMBERS: u32 = 9;
 const MAX_CLIENTS: u32 = 64;
@@ -30,6 +30,7 @@ pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_limits(spec)?;
     check_steps(spec)?;
     check_component(spec)?;
+    check_aim(spec)?;
     workloads::check_auth(spec)?;
     workloads::check_watchers(spec)?;
     workloads::check_lockers(spec)?;
@@ -199,6 +200,14 @@ fn check_steps(spec: &Spec) -> Result<(), Misfit> {
         return misfit("steps.pause", "the pause is too short or too long", "give 1us to 1h");
     }
     Ok(())
+}
+
+fn check_aim(spec: &Spec) -> Result<(), Misfit> {
+    let known = Vec::from_iter(Aim::known_states());
+    let mut states = spec.aim.iter().flat_map(|aim| &aim.states);
+    let Some(state) = states.find(|state| !known.contains(&state.as_str())) else { return Ok(()) };
+    let what = format!("there is no state '{state}'");
+    misfit("aim.states", what, format!("name some of {}", known.join(", ")))
 }
 
 fn check_component(spec: &Spec) -> Result<(), Misfit> {

@@ -1,5 +1,6 @@
 //! Tests of the cluster as a system: schedules that each test spells out.
 
+mod aimed_endings;
 mod disk_faults;
 mod fault_triggers;
 mod holds;

@@ -99,6 +99,10 @@ impl DiskStall {
         self.standstill.note_fetch(from, chunk, self.now);
     }
 
+    pub(crate) fn note_upkeep(&mut self) {
+        self.standstill.note_upkeep(self.now);
+    }
+
     fn slowest_recently(&self) -> u64 {
         let (took, at) = self.slowest;
         if self.now - at < MEMORY_NS { took } else { 0 }

@@ -29,6 +29,8 @@ pub(super) struct Standstill {
     /// Since when a backlog that does not shrink has left no room for writes.
     backlog_since: Option<u64>,
     transfers: BTreeMap<NodeId, Transfer>,
+    /// The last upkeeps, oldest first. They span two intervals.
+    upkeeps: [u64; 3],
 }
 
 /// A follower's way through the segments. It outlasts a snapshot, since a leader that cannot send
@@ -57,6 +59,10 @@ impl Standstill {
         let waits = |it: &&Transfer| it.is_unanswered || it.repeats >= MIN_REPEATS;
         let waiting = self.transfers.values().filter(waits);
         waiting.map(|it| it.waited_at - it.advanced_at).max().unwrap_or(0)
+    }
+
+    pub(super) fn note_upkeep(&mut self, now: u64) {
+        self.upkeeps = [self.upkeeps[1], self.upkeeps[2], now];
     }
 
     pub(super) fn note_store_written(&mut self) {
@@ -120,7 +126,10 @@ impl Standstill {
             let view = core.consensus.raft.view();
             let is_behind =
                 view.progress.iter().any(|it| it.id == *peer && it.matched < view.log.base());
-            is_behind && now - transfer.waited_at <= max_silence
+            // It asks only at its upkeeps, which may be further apart than that.
+            let is_silent =
+                now - transfer.waited_at > max_silence && transfer.waited_at < self.upkeeps[0];
+            is_behind && !is_silent
         });
     }
 }

@@ -450,7 +450,10 @@ impl Member {
                 self.maintenance.carry_out_compactions(&mut self.core, &mut self.actions, disk);
                 self.hashes.step(&mut self.core, &mut self.actions, disk);
             }
-            Timer::Upkeep => self.run_periodic_tasks(disk),
+            Timer::Upkeep => {
+                self.disk_stall.note_upkeep();
+                self.run_periodic_tasks(disk);
+            }
             Timer::Watches => {
                 self.watches.timer_fired(&self.core, &mut self.actions, disk);
             }

@@ -126,6 +126,26 @@ fn a_leader_stays_while_its_follower_advances_or_asks_for_nothing() {
 }
 
 #[test]
+fn a_follower_waits_if_it_asks_at_each_upkeep_however_short_the_timeouts_are() {
+    let handover_time_at = |upkeeps_per_request| {
+        let mut group = stored(|config| {
+            often(config);
+            config.snapshot_retry_ns = 4 * SECOND;
+        });
+        let (index, chunk) = begin_transfer(&mut group);
+        let mut seconds = 0..;
+        handover_time(&mut group, |group| {
+            if seconds.next().unwrap() % 5 == 0 {
+                (0..upkeeps_per_request).for_each(|_| group.fire(0, Timer::Upkeep));
+                group.deliver(fetch(index, chunk));
+            }
+        })
+    };
+    assert!(handover_time_at(1).is_some());
+    assert_eq!(handover_time_at(3), None, "a follower that has been away begins anew");
+}
+
+#[test]
 fn a_leader_with_a_sound_disk_gives_way_only_once_for_a_follower_that_gets_no_further() {
     let mut group = led(3);
     let (index, chunk) = begin_transfer(&mut group);

@@ -26,6 +26,8 @@ pub(super) struct Standstill {
     applied: LogIndex,
     /// Since when committed entries wait, without any progress on the first.
     entries_since: Option<u64>,
+    /// When the read was asked for that the first of them waits for.
+    read_since: Option<u64>,
     /// Since when a backlog that does not shrink has left no room for writes.
     backlog_since: Option<u64>,
     transfers: BTreeMap<NodeId, Transfer>,
@@ -50,7 +52,8 @@ struct Transfer {
 impl Standstill {
     /// For how long the member has been unable to apply entries, or to take writes.
     pub(super) fn of_writes(&self, now: u64) -> u64 {
-        self.entries_since.into_iter().chain(self.backlog_since).min().map_or(0, |at| now - at)
+        let clocks = [self.entries_since, self.read_since, self.backlog_since];
+        clocks.into_iter().flatten().min().map_or(0, |at| now - at)
     }
 
     /// For how long a follower has waited for the same part of a snapshot. One that is slow or down
@@ -102,15 +105,15 @@ impl Standstill {
             || core.consensus.apply_queue.is_paused
             || is_loading;
         let since = self.entries_since.filter(|_| !has_advanced).unwrap_or(now);
-        self.entries_since = if applied < view.snapshot.index {
-            Some(since)
-        } else if applied < view.commit.min(view.durable_index) {
-            // An entry gets by without its read once its client has given up. That serves nobody,
-            // and the next entry takes over the wait.
-            Some(since.min(core.disk_reads.awaited_since(Reader::Apply).unwrap_or(now)))
-        } else {
-            None
-        };
+        let lacks_snapshot = applied < view.snapshot.index;
+        let lacks_entries = applied < view.commit.min(view.durable_index);
+        self.entries_since = (lacks_snapshot || lacks_entries).then_some(since);
+        // An entry gets by without its read once its client has given up. That serves nobody, and
+        // the next entry takes over the wait, until the disk has answered.
+        self.read_since = core
+            .disk_reads
+            .awaited_since(Reader::Apply)
+            .filter(|_| lacks_entries && !lacks_snapshot);
     }
 
     fn follow_transfers(&mut self, core: &Core, snapshots: &Snapshots, now: u64) {

@@ -177,7 +177,7 @@ impl Raft {
                 let (agreement, _) = self.log.last_not_above(hint_index, hint_term);
                 if self.progress_at(position).rejected(previous_index, agreement) {
                     self.send_append(position, true);
-                } else if self.log.matches(hint_index, hint_term) {
+                } else if hint_index < previous_index && self.log.matches(hint_index, hint_term) {
                     self.progress_at(position).has_received(hint_index);
                 }
             }

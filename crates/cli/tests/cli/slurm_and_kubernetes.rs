@@ -12,7 +12,8 @@ use crate::prerequisites::need_ptrace;
 use crate::shared_shards::NAMED_STARTS;
 use crate::sim_replay_and_shrink::storm;
 
-const CAMPAIGN: [&str; 7] = ["smoke", "storm.toml", "--from", "1", "--runs", "7", "--no-shrink"];
+const CAMPAIGN: [&str; 7] =
+    ["smoke", "storm.toml", "--from", "1", "--runs-per-scenario", "7", "--no-shrink"];
 
 fn example(name: &str) -> String {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/campaigns").join(name);

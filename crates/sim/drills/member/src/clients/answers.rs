@@ -24,6 +24,8 @@ pub(super) struct Call {
     committed: LogIndex,
     /// Whether the member needs a read index before it can go on.
     pub(super) needs_read_index: bool,
+    /// Whether the read index with which the member catches up is enough, although it is older.
+    is_held: bool,
     /// The term in which the network last lost a forwarded write of this member, or its refusal.
     pub(super) lost_in: Option<Term>,
     /// Whether a snapshot may hide that the write has taken effect.
@@ -62,6 +64,9 @@ impl Call {
                 Route::Log | Route::Consensus => is_token_new || !step.before.is_caught_up,
                 Route::Lessor => Kind::of(request) == Kind::LeaseKeepAlive,
             },
+            is_held: matches!(route, Route::Log | Route::Consensus)
+                && !is_token_new
+                && !step.before.is_caught_up,
             request: request.clone(),
             credential,
             route,
@@ -71,6 +76,13 @@ impl Call {
             lost_in: None,
             may_be_skipped: false,
             was_scan: false,
+        }
+    }
+
+    /// A held call goes on with the state in which the member has caught up, as at any follower.
+    pub(super) fn note_caught_up(&mut self, step: &ClientDrillStep<'_>) {
+        if self.is_held {
+            self.committed = self.committed.min(step.before.applied);
         }
     }
 
@@ -148,7 +160,9 @@ impl Call {
             matches!(step.received(), Some(PeerMessage::Refuse { error, .. }) if *error == refusal);
         let is_transfer = self.route == Route::Consensus;
         let is_due = step.now - self.arrived_at >= step.config.request_timeout_ns;
-        let is_full = step.before.waiting >= step.config.max_waiting_requests;
+        // The member's own read may take the last place as the step begins.
+        let waiting = step.before.waiting.max(step.after.waiting);
+        let is_full = waiting >= step.config.max_waiting_requests;
         match (refusal, self.route) {
             (Error::TooManyRequests, _) if is_full => true,
             (Error::Store(StoreError::TooManyOperations), _) => self.has_too_many_operations(step),

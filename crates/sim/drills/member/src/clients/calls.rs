@@ -45,6 +45,9 @@ impl Calls {
         if step.has_restored() {
             self.open.values_mut().for_each(|call| call.may_be_skipped = true);
         }
+        if step.after.is_caught_up && !step.before.is_caught_up {
+            self.open.values_mut().for_each(|call| call.note_caught_up(step));
+        }
         self.check_questions(step)?;
         self.check_failed_reads(step)?;
         check_forwarding(step)?;

@@ -77,7 +77,10 @@ impl Promise {
         // A reader that finds the last sealed batch damaged goes on after its seal. What follows may
         // still look torn.
         let sealed_end = last_intact_seal(files).map(|(file, seal)| file.boundary(seal + 1));
-        let mut stops = tail.into_iter().chain(first_change(files, sealed_end)).map(past_types);
+        let stops = tail.into_iter().chain(first_change(files, sealed_end)).map(past_types);
+        // A log is created with its first header, so that is never torn.
+        let created = files[0].boundary(HEADER_FRAMES);
+        let mut stops = stops.filter(|(file, it)| file.boundary(*it) >= created);
         let torn = stops.find(|(file, it)| file.may_look_torn(*it) && !has_later_save(file, *it));
         let durable = match torn {
             Some((file, frame)) => durable_before(files, file.boundary(frame))?,
@@ -231,10 +234,6 @@ fn durable_before(files: &[Compared<'_>], torn: FrameBoundary) -> Option<FrameBo
             Some(file.boundary(last + 1))
         })
     };
-    if torn < files[0].boundary(HEADER_FRAMES) {
-        // A log is created with these frames, so they are never torn.
-        return files.last().map(|last| last.boundary(last.segment.frames.len()));
-    }
     // Without a whole header, nothing tells that the segment before has lost its end.
     let is_header_torn = |file: &Compared<'_>| {
         file.segment.sequence == torn.sequence && file.segment.batch_of(torn.frame) == 0

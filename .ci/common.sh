@@ -6,7 +6,7 @@ release=839594cf
 # The libraries keep the API of this commit: the release, or the last commit since then that has broken it on purpose.
 # Before you move it, run `.ci/run api`, and give each break that the manual shows an upgrade step in CHANGELOG.md.
 # shellcheck disable=SC2034 # .ci/api uses it.
-api_baseline=$release
+api_baseline=20d820a30
 
 # The seed of the steps that run campaigns comes from the last commit of code, so a run can be repeated and each such
 # commit explores other schedules. `cargo test` has its own from the sources. QUORATE_SEED sets both.

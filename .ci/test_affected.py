@@ -51,7 +51,9 @@ def test_a_helper_of_tests_reaches_its_users() -> None:
     assert "cli::crash" in selected("crates/cli/tests/cli/gdb.rs").tests
 
 
-@pytest.mark.parametrize("path", ["new", "Cargo.lock", "crates/store/raft/Cargo.toml", "crates/gone/src/lib.rs", ".ci/run"])
+@pytest.mark.parametrize(
+    "path", ["new", "Cargo.lock", "crates/store/raft/Cargo.toml", "crates/gone/src/lib.rs", ".ci/run"]
+)
 def test_an_unknown_path_selects_everything(path: str) -> None:
     assert select([Path("README.md"), Path(path)]) is None
 

@@ -12,34 +12,15 @@ use serde_json::json;
 
 use super::aim_watch::{self, AimWatch, STORE_WRITING};
 use super::engine_adapter::Cluster;
+use super::last_copy::ROTTEN_BITS;
+use super::lasting_faults::{AimedEnding, Outsiders};
 use super::member_progress::leader;
-use super::outsiders::Outsiders;
 use super::{Stopped, hung_disk, last_copy, liveness};
 use crate::nodes::{MemberNode, to_node};
 use crate::schedule::{Aim, DiskPart, Schedule};
 
-/// A checksum can repair one flipped bit.
-pub(super) const ROTTEN_BITS: u32 = 2;
 /// The election timeouts in which only the favoured member can campaign. It does so within two.
 const FAVOURED_TIMEOUTS: u64 = 4;
-
-/// What has begun at the aim.
-#[derive(Debug, Default)]
-pub(super) struct AimedEnding {
-    /// The states that the member was in.
-    pub(super) states: Vec<String>,
-    pub(super) hung: Option<NodeId>,
-    pub(super) outsiders: Outsiders,
-    /// When the member whose disk hangs gets its chance to lead.
-    election_at: Option<WorldTime>,
-}
-
-impl AimedEnding {
-    /// A member that runs but cannot do its work never comes to rest.
-    pub(super) fn allows_rest(&self) -> bool {
-        self.hung.is_none() && self.outsiders.nodes.is_empty()
-    }
-}
 
 /// Runs a part of the phase of faults.
 pub(super) fn run_until(world: &mut World<Cluster>, until: WorldTime) -> Result<(), Stopped> {

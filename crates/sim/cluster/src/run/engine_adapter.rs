@@ -18,7 +18,7 @@ use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
 
 use super::aim_watch::AimWatch;
-use super::aimed_ending::AimedEnding;
+use super::lasting_faults::AimedEnding;
 use super::state_at_step::RewindRequest;
 use super::steering::Steering;
 use super::{Stopped, altered_entries};

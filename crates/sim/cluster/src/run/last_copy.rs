@@ -9,9 +9,11 @@ use quorate_oracle::disk_layout::exposed;
 use quorate_vfs::{MemDisk, ReadDisk};
 
 use super::Stopped;
-use super::aimed_ending::ROTTEN_BITS;
 use super::engine_adapter::Cluster;
 use crate::schedule::LastCopy;
+
+/// A checksum can repair one flipped bit.
+pub(super) const ROTTEN_BITS: u32 = 2;
 
 pub(super) fn damage_the_others(world: &mut World<Cluster>, plan: LastCopy) -> Result<(), Stopped> {
     let Some(record) = choose(world, plan) else { return Ok(()) };

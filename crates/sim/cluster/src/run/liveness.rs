@@ -20,12 +20,11 @@ use quorate_raft::LogIndex;
 use quorate_vfs::DiskPath;
 use serde_json::json;
 
-use super::aimed_ending::AimedEnding;
 use super::deadline::{Deadline, POLL_INTERVAL};
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
+use super::lasting_faults::{AimedEnding, Outsiders};
 use super::member_progress::{leader, missing_at_members, running};
-use super::outsiders::Outsiders;
 use super::{PhaseResult, Stopped, hung_disk, quiet_phases};
 use crate::check_exceptions::Exception;
 use crate::nodes::ClusterNode;

@@ -16,6 +16,7 @@ mod history_annotations;
 mod hung_disk;
 mod interventions;
 mod last_copy;
+mod lasting_faults;
 mod liveness;
 mod member_progress;
 mod outsiders;

@@ -16,6 +16,7 @@ use super::PhaseResult;
 use super::deadline::Deadline;
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
+use super::lasting_faults::Outsiders;
 use super::member_progress::{leader, missing_at_members, unserved_prober};
 use crate::check_exceptions::Exception;
 use crate::nodes::to_node;
@@ -25,13 +26,6 @@ use crate::schedule::Schedule;
 /// The election timeouts after which the others have to serve. By then a leader without a
 /// quorum has stepped down, and an outsider without a leader has stood for election.
 const TIMEOUTS_TO_SETTLE: u64 = 3;
-
-#[derive(Debug, Default)]
-pub(super) struct Outsiders {
-    pub(super) nodes: Vec<NodeId>,
-    /// The senders and receivers of the links that are cut.
-    cut: Vec<(NodeId, NodeId)>,
-}
 
 impl Outsiders {
     /// Chooses among the absent members. One that is down may have to stay so, since the others have

@@ -20,7 +20,7 @@
 //! # The map
 //! | module | owns |
 //! | --- | --- |
-//! | `watch`, `scrub` | watchers and scrubbers, which only read a store |
+//! | `watch`, `scrub`, `answer_estimate` | watchers, scrubbers and estimates, which only read a store |
 //! | `store` | the public interface, which delegates to the modules below; scans, hashes, exports |
 //! | `txn_plan`, `incremental_delete` | writes that take several steps |
 //! | `range`, `txn`, `txn_branches` | the execution of reads and transactions |
@@ -35,6 +35,7 @@
 //! | `work_meter`, `work_budget`, `response_limit` | the bounds on a step's work and a response's memory |
 //! | `revision`, `key_range`, `options`, `footprint`, `store_hash_function` | shared types and functions |
 
+mod answer_estimate;
 mod compaction;
 mod error;
 mod footprint;
@@ -65,6 +66,7 @@ mod watch;
 mod work_budget;
 mod work_meter;
 
+pub use answer_estimate::AnswerEstimate;
 pub use compaction::Progress;
 pub use error::{Error, Failure};
 #[doc(hidden)]
@@ -79,7 +81,6 @@ pub use lease::{
 pub use manifest::{Manifest, ManifestError};
 pub use options::StoreOptions;
 pub use range::KeySize;
-pub use range::answer_estimate::AnswerEstimate;
 pub use repair::RepairError;
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,

@@ -10,7 +10,6 @@ use crate::error::{Error, Failure};
 use crate::keyspace::Keyspace;
 use crate::range::revision_view::View;
 use crate::request::{RequestOp, TxnRequest};
-use crate::store::Store;
 use crate::txn::check;
 use crate::txn_branches::Branches;
 use crate::validate::validate_applied_txn;
@@ -43,15 +42,6 @@ impl TxnPlan {
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.branches.is_done() && self.resolved == self.operations.len()
-    }
-
-    /// Continues until the budget is spent, or up to a record that is unreadable.
-    ///
-    /// # Errors
-    /// Refused: as if the transaction took one step, which ends the plan. Damaged: the first record
-    /// of the step is unreadable, and the plan can continue after a repair.
-    pub fn step(&mut self, store: &Store, disk: &dyn Disk, budget: Budget) -> Result<(), Failure> {
-        self.advance(store.keyspace(), disk, budget)
     }
 
     pub(crate) fn advance(

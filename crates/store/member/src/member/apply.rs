@@ -279,7 +279,7 @@ impl Member {
         max_answer_bytes: u64,
         disk: &dyn Disk,
     ) -> Result<Result<ResponseBody, Error>, Delay> {
-        let mut stepped = plan.step(self.store(), disk, self.core.budget());
+        let mut stepped = self.store().step_plan(plan, disk, self.core.budget());
         if stepped.is_ok() && plan.is_done() {
             let mut store = self.core.state.store.applier(disk).answering_within(max_answer_bytes);
             stepped = store.begin_long_write(Deletion::Planned(plan));

@@ -9,7 +9,6 @@
 //! Between its steps a read holds keys, never index positions or locations, because the store may
 //! change. An immediate read takes the same steps with an unlimited budget.
 
-pub(crate) mod answer_estimate;
 pub(crate) mod cost_estimate;
 pub(crate) mod revision_view;
 mod sort;
@@ -307,7 +306,7 @@ fn passes(request: &RangeRequest, view: View<'_>, found: &VisibleKey<'_>) -> Res
 }
 
 /// Whether the response is a prefix or a suffix of the range, in key order.
-fn is_plain(request: &RangeRequest) -> bool {
+pub(crate) fn is_plain(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Key && !is_filtered(request)
 }
 
@@ -319,7 +318,7 @@ fn is_filtered(request: &RangeRequest) -> bool {
 }
 
 /// The size of a key in the response.
-fn cost(request: &RangeRequest, found: &VisibleKey<'_>) -> u64 {
+pub(crate) fn cost(request: &RangeRequest, found: &VisibleKey<'_>) -> u64 {
     match request.keys_only {
         true => KEY_VALUE_BYTES + found.key_len() as u64,
         false => with_value(found),

@@ -14,7 +14,9 @@ use crate::snapshot::incoming::{ChunkId, read_chunk};
 use crate::store::Store;
 use crate::store::hash::Hashing;
 use crate::store::incremental_scan::Scan;
+use crate::txn_plan::TxnPlan;
 use crate::validate::{validate_applied_txn, validate_range};
+use crate::work_budget::Budget;
 
 /// Serves reads from a store and its disk.
 #[derive(Clone, Copy)]
@@ -25,6 +27,20 @@ pub struct Reader<'a> {
 }
 
 impl Store {
+    /// Continues a plan until the budget is spent, or up to a record that is unreadable.
+    ///
+    /// # Errors
+    /// Refused: as if the transaction took one step, which ends the plan. Damaged: the first record
+    /// of the step is unreadable, and the plan can continue after a repair.
+    pub fn step_plan(
+        &self,
+        plan: &mut TxnPlan,
+        disk: &dyn Disk,
+        budget: Budget,
+    ) -> Result<(), Failure> {
+        plan.advance(self.keyspace(), disk, budget)
+    }
+
     /// Returns a reader of the store. `disk` is the one on which the store was opened.
     pub fn reader<'a>(&'a self, disk: &'a dyn Disk) -> Reader<'a> {
         Reader { store: self, disk, response_limit: ResponseLimit::UNBOUNDED }

@@ -3,6 +3,7 @@
 //! A separate task owns the list. The HTTP library does not poll the body of a stalled client, but
 //! the task can still time out and free the list's memory.
 
+mod chunker;
 mod protobuf;
 pub(super) mod whole_answer;
 
@@ -18,13 +19,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::body::Body;
 
+use self::chunker::{Chunker, SPARE_BYTES};
 pub(super) use self::protobuf::PROTOBUF;
 use super::grpc_deadline;
 use crate::api::kv_responses::from_key_value;
 use crate::api::large_range::{CHUNK_BYTES, List, Outline};
-
-/// Extra capacity for the last key of a chunk, which avoids a reallocation.
-const SPARE_BYTES: usize = CHUNK_BYTES / 4;
 
 /// The encoded response without its keys: the bytes before, between and after the non-empty ranges.
 pub(super) type Envelope = Vec<Vec<u8>>;
@@ -51,10 +50,10 @@ pub(super) async fn body(
     deadline: Option<Instant>,
 ) -> Result<Body, Status> {
     let (outline, first) = list.measure(protobuf::size).await?;
-    let envelope = (format.envelope)(outline)?.into_iter();
+    let chunker = Chunker::new(format, (format.envelope)(outline)?);
     let (frames, body) = mpsc::channel(1);
     tokio::spawn(async move {
-        let writer = Writer { format, envelope, range: None, chunk: Vec::new(), frames: &frames };
+        let writer = Writer { chunker, frames: &frames };
         let ended = tokio::select! {
             biased;
             () = frames.closed() => return,
@@ -81,11 +80,7 @@ fn trailers(status: &Status) -> Result<Frame<Bytes>, Status> {
 }
 
 struct Writer<'a> {
-    format: Format,
-    envelope: std::vec::IntoIter<Vec<u8>>,
-    /// The range of the last key.
-    range: Option<usize>,
-    chunk: Vec<u8>,
+    chunker: Chunker,
     frames: &'a Frames,
 }
 
@@ -96,47 +91,30 @@ impl Writer<'_> {
             list.deliver(self.write_keys(parts)).await?;
         }
         drop(list);
-        self.write_envelope();
-        self.flush().await;
+        send(self.frames, self.chunker.finish()).await;
         Ok(())
     }
 
     async fn write_keys(&mut self, parts: Vec<ScanPart>) {
         for part in parts {
             for kv in part.kvs {
-                if self.chunk.is_empty() {
-                    self.chunk.reserve(CHUNK_BYTES + SPARE_BYTES);
-                }
-                if self.range.replace(part.range) == Some(part.range) {
-                    self.chunk.extend_from_slice(self.format.separator);
-                } else {
-                    self.write_envelope();
-                }
-                (self.format.key_value)(protobuf::KVS_FIELD, &from_key_value(kv), &mut self.chunk);
-                if self.chunk.len() >= CHUNK_BYTES {
-                    self.flush().await;
+                let full = self.chunker.add(part.range, protobuf::KVS_FIELD, &from_key_value(kv));
+                if let Some(chunk) = full {
+                    send(self.frames, chunk).await;
                 }
             }
         }
     }
+}
 
-    fn write_envelope(&mut self) {
-        self.chunk.extend(self.envelope.next().expect("a list has the keys that were measured"));
+/// If the client is gone, the task ends at its next wait.
+async fn send(frames: &Frames, chunk: Vec<u8>) {
+    if (1..=CHUNK_BYTES + SPARE_BYTES).contains(&chunk.len()) {
+        let _ = frames.send(Ok(Frame::data(chunk.into()))).await;
+        return;
     }
-
-    async fn flush(&mut self) {
-        let chunk = std::mem::take(&mut self.chunk);
-        if (1..=CHUNK_BYTES + SPARE_BYTES).contains(&chunk.len()) {
-            return self.send(chunk.into()).await;
-        }
-        // Copies, since a slice in a stalled connection would keep all of a large value alive.
-        for smaller in chunk.chunks(CHUNK_BYTES) {
-            self.send(Bytes::copy_from_slice(smaller)).await;
-        }
-    }
-
-    async fn send(&self, chunk: Bytes) {
-        // If the client is gone, the task ends at its next wait.
-        let _ = self.frames.send(Ok(Frame::data(chunk))).await;
+    // Copies, since a slice in a stalled connection would keep all of a large value alive.
+    for smaller in chunk.chunks(CHUNK_BYTES) {
+        let _ = frames.send(Ok(Frame::data(Bytes::copy_from_slice(smaller)))).await;
     }
 }

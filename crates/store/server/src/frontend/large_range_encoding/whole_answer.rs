@@ -11,33 +11,31 @@ use quorate_proto::mvccpb::KeyValue;
 use tonic::Status;
 use tonic::body::Body;
 
+use super::chunker::Chunker;
 use super::protobuf::{KVS_FIELD, PREV_KV_FIELD, PREV_KVS_FIELD};
-use super::{Format, SPARE_BYTES, trailers};
-use crate::api::large_range::{CHUNK_BYTES, Outline};
+use super::{Format, trailers};
+use crate::api::large_range::Outline;
 
 /// The keys that belong into one gap of an envelope, and the number of their field.
 type Gap = (u32, Vec<KeyValue>);
-
-/// A part of the message.
-enum Piece {
-    Encoded(Vec<u8>),
-    Key { field: u32, kv: KeyValue, is_first: bool },
-}
 
 pub(in crate::frontend) fn body(mut response: Response, format: Format) -> Result<Body, Status> {
     let mut gaps = Vec::new();
     take_keys(&mut response, &mut gaps);
     let sizes = gaps.iter().map(|(field, kvs)| message::encoded_len_repeated(*field, kvs) as u64);
     let envelope = (format.envelope)(Outline { response, sizes: sizes.collect() })?;
-    let mut gaps = gaps.into_iter();
-    let mut pieces = envelope.into_iter().flat_map(move |encoded| {
-        let (field, kvs) = gaps.next().unwrap_or_default();
-        let key = move |(position, kv)| Piece::Key { field, kv, is_first: position == 0 };
-        std::iter::once(Piece::Encoded(encoded)).chain(kvs.into_iter().enumerate().map(key))
+    let mut keys = gaps
+        .into_iter()
+        .enumerate()
+        .flat_map(|(gap, (field, kvs))| kvs.into_iter().map(move |kv| (gap, field, kv)));
+    let mut unfinished = Some(Chunker::new(format, envelope));
+    let chunks = std::iter::from_fn(move || {
+        let chunker = unfinished.as_mut()?;
+        let full = keys.find_map(|(gap, field, kv)| chunker.add(gap, field, &kv));
+        full.or_else(|| unfinished.take().map(Chunker::finish)).filter(|chunk| !chunk.is_empty())
     });
-    let chunks = std::iter::from_fn(move || next_chunk(&mut pieces, format));
     let status = format.has_trailers.then(|| trailers(&Status::ok("")));
-    let frames = chunks.map(|chunk| Ok(Frame::data(chunk))).chain(status);
+    let frames = chunks.map(|chunk| Ok(Frame::data(Bytes::from(chunk)))).chain(status);
     Ok(Body::new(StreamBody::new(tokio_stream::iter(frames))))
 }
 
@@ -61,22 +59,4 @@ fn take_keys(response: &mut Response, gaps: &mut Vec<Gap>) {
             }
         }
     }
-}
-
-fn next_chunk(pieces: &mut impl Iterator<Item = Piece>, format: Format) -> Option<Bytes> {
-    let mut chunk = Vec::with_capacity(CHUNK_BYTES + SPARE_BYTES);
-    while chunk.len() < CHUNK_BYTES
-        && let Some(piece) = pieces.next()
-    {
-        match piece {
-            Piece::Encoded(encoded) => chunk.extend(encoded),
-            Piece::Key { field, kv, is_first } => {
-                if !is_first {
-                    chunk.extend_from_slice(format.separator);
-                }
-                (format.key_value)(field, &kv, &mut chunk);
-            }
-        }
-    }
-    (!chunk.is_empty()).then(|| chunk.into())
 }

@@ -68,6 +68,7 @@ mod member_channel;
 mod member_registry;
 mod member_status;
 mod metrics;
+mod mutex;
 #[cfg_attr(madsim, path = "simulated/net.rs")]
 mod net;
 mod offline_backup;

@@ -1,9 +1,11 @@
 //! Limits the rate of one kind of line in the log, so that clients cannot flood it.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+use crate::mutex::lock;
 
 /// How many lines may be logged without a pause.
 const MAX_BURST_LINES: u32 = 10;
@@ -25,7 +27,7 @@ impl LogRate {
     /// Has a line written, unless there were too many. `write` gets the number of those that were
     /// omitted before it, if there are any.
     pub(crate) fn log(&self, write: impl FnOnce(Option<u64>)) {
-        let taken = self.0.lock().unwrap_or_else(PoisonError::into_inner).take(Instant::now());
+        let taken = lock(&self.0).take(Instant::now());
         if let Some(omitted) = taken {
             write(Some(omitted).filter(|omitted| *omitted > 0));
         }

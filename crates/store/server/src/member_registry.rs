@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_member::{Admission, Attributes, KnownMember, Standing};
 use quorate_raft::NodeId;
 use tokio::sync::watch;
 
+use crate::mutex::lock;
 use crate::options::Url;
 use crate::strangers::Strangers;
 
@@ -40,7 +41,7 @@ impl MemberRegistry {
     }
 
     fn peers(&self) -> MutexGuard<'_, Peers> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.peers)
     }
 
     pub(crate) fn update(&self, listed: Vec<KnownMember>, admission: &Admission) {

@@ -4,7 +4,7 @@
 //! histories. So each call has the caller's question in a header, and a refusal has the answer to an
 //! earlier one in its details. Only a caller with this cluster's id gets that far.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use prost::Message as _;
@@ -13,6 +13,8 @@ use quorate_raft::NodeId;
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};
+
+use crate::mutex::lock;
 
 const QUESTION_HEADER: &str = "quorate-log-bin";
 /// Strangers must not keep the member's thread busy.
@@ -33,7 +35,7 @@ struct Exchange {
 
 impl Strangers {
     fn exchange(&self) -> MutexGuard<'_, Exchange> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     pub(crate) fn set_own_question(&self, question: LogQuestion) {

@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 use std::num::NonZeroUsize;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_member::Error;
 use quorate_member::budgets::LoginQueue;
@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tonic::Status;
 
 use crate::member_channel::{CallAccount, ConnectionId, Refusal};
+use crate::mutex::lock;
 
 /// One thread gets through so many logins in about twenty seconds.
 const MAX_WAITING_LOGINS: usize = 256;
@@ -74,7 +75,7 @@ impl PasswordHashers {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -6,11 +6,13 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::mutex::lock;
 
 /// A write that would grow the buffer beyond this goes to the socket without a copy.
 const MAX_BUFFERED_BYTES: usize = 64 << 10;
@@ -52,7 +54,7 @@ impl<C: AsyncWrite + Unpin> BufferedSocket<C> {
 
 impl<C> BufferedSocket<C> {
     fn lock(&self) -> MutexGuard<'_, Inner<C>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -11,6 +11,7 @@ use hyper::{Request, Response};
 use tonic::body::Body;
 
 use crate::member_channel::CallAccount;
+use crate::mutex::lock;
 use crate::net::caller_identity::CertificateUser;
 
 /// Answers the requests at a port.
@@ -52,13 +53,13 @@ pub(crate) struct Upgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
 
 impl Upgrade {
     pub(super) fn set(&self, work: BoxFuture<'static, ()>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(work);
+        *lock(&self.0) = Some(work);
     }
 
     /// Serves the WebSocket, if a request has asked for one. Call it after the HTTP connection has
     /// ended.
     pub(crate) async fn serve(&self) {
-        let work = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let work = lock(&self.0).take();
         if let Some(work) = work {
             work.await;
         }

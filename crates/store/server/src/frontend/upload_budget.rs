@@ -20,11 +20,13 @@
 //! also keeps the memory of its largest burst of small messages until it closes.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
+
+use crate::mutex::lock;
 
 /// An upload is small up to this size, which nearly all requests stay below.
 const MAX_SMALL_BYTES: usize = 64 << 10;
@@ -117,7 +119,7 @@ impl UploadBudget {
 
     fn pool_for(&self, length: usize) -> MutexGuard<'_, Pool> {
         let pool = if length <= MAX_SMALL_BYTES { &self.small } else { &self.large };
-        pool.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(pool)
     }
 }
 
@@ -187,7 +189,7 @@ impl Backlog {
     }
 
     fn pool(&self) -> MutexGuard<'_, Pool> {
-        self.budget.backlogs.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.budget.backlogs)
     }
 }
 

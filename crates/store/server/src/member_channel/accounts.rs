@@ -5,13 +5,14 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use quorate_member::budgets::{AnswerBudget, Holding, OpenConnection, connection_to_evict};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::watch_pacer::ConnectionId;
+use crate::mutex::lock;
 use crate::options::nanos;
 
 /// Smaller answers are not counted, so that most calls take no shared lock. Their streams take as
@@ -65,10 +66,6 @@ pub(crate) struct Charge {
     account: Arc<Account>,
     holding: Holding,
     bytes: u64,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Accounts {

@@ -4,7 +4,7 @@
 //! that is woken late sends one message for all of them, and one that keeps up is not delayed.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use quorate_member::budgets::Holding;
@@ -12,6 +12,7 @@ use quorate_member::{Error, StreamResponse};
 use quorate_mvcc::WatchNews;
 
 use super::accounts::{CallAccount, Charge};
+use crate::mutex::lock;
 
 /// Responses are merged up to this size, far below that of a fragment and any client's limit.
 const MAX_MERGED_BYTES: u64 = 32 << 10;
@@ -52,10 +53,6 @@ pub(crate) fn open(call: Option<&CallAccount>) -> (Sender, Receiver) {
     let charge = call.map(|call| call.charge(Holding::Unread, 0));
     let queue = Arc::new(Mutex::new(WatchQueue { charge, ..WatchQueue::default() }));
     (Sender(Arc::clone(&queue)), Receiver(queue))
-}
-
-fn lock(queue: &Mutex<WatchQueue>) -> MutexGuard<'_, WatchQueue> {
-    queue.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl WatchQueue {

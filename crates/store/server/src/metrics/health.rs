@@ -1,10 +1,11 @@
 //! Counts the results of health probes.
 
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 
 use super::exposition::Exposition;
+use crate::mutex::lock;
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthCounts {
@@ -29,7 +30,7 @@ impl HealthCounts {
 
     /// Counts a run of a check of `/livez` or `/readyz`.
     pub(crate) fn checked(&self, group: &'static str, name: &'static str, has_passed: bool) {
-        let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut checks = lock(&self.checks);
         let results = checks.entry((group, name)).or_default();
         results.has_passed_last = has_passed;
         *if has_passed { &mut results.successes } else { &mut results.errors } += 1;
@@ -40,7 +41,7 @@ impl HealthCounts {
         text.counter("etcd_server_health_success", help).value(self.successes.load(Relaxed));
         let help = "Times that /health has answered false.";
         text.counter("etcd_server_health_failures", help).value(self.failures.load(Relaxed));
-        let checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let checks = lock(&self.checks);
         let help = "1 if a check of /livez or /readyz passed when it ran last, else 0.";
         let mut last = text.gauge("etcd_server_healthcheck", help);
         for ((group, name), results) in checks.iter() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use prometheus::Histogram;
@@ -10,6 +10,7 @@ use quorate_raft::NodeId;
 
 use super::exposition::{Exposition, histogram_from};
 use crate::member_status::MemberStatus;
+use crate::mutex::lock;
 
 #[derive(Debug, Default)]
 pub(super) struct Peers(Mutex<BTreeMap<NodeId, Arc<PeerCounts>>>);
@@ -28,7 +29,7 @@ pub(crate) struct PeerCounts {
 
 impl Peers {
     pub(super) fn of(&self, peer: NodeId) -> Arc<PeerCounts> {
-        let mut peers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = lock(&self.0);
         Arc::clone(peers.entry(peer).or_insert_with(|| {
             Arc::new(PeerCounts {
                 sent: AtomicU64::default(),
@@ -42,7 +43,7 @@ impl Peers {
     }
 
     pub(super) fn render(&self, status: &MemberStatus, text: &mut Exposition) {
-        let peers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let peers = lock(&self.0).clone();
         let hex = |id: &NodeId| format!("{:x}", id.0);
         let local = hex(&status.member);
         let mut by_peer = |name, help, label, count: fn(&PeerCounts) -> &AtomicU64| {

@@ -1,7 +1,7 @@
 //! Receives the messages of peers.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use prost::Message as _;
@@ -24,6 +24,7 @@ use crate::fault_injection::Faults;
 use crate::member_channel::MemberHandle;
 use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
+use crate::mutex::lock;
 use crate::net::stubs::quoratepb::peer_server::Peer;
 
 #[derive(Clone, Debug)]
@@ -123,7 +124,7 @@ impl PeerService {
         let who = peer.map_or("a peer".to_owned(), |peer| self.members.name(peer).to_string());
         let line =
             format!("refused what {who} sent, and closed its connection: {}", status.message());
-        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut refused = lock(&self.refused);
         let now = Instant::now();
         refused.retain(|_, logged| now.duration_since(*logged) < REFUSAL_LOG_INTERVAL);
         if refused.len() < MAX_LOGGED_REFUSALS && !refused.contains_key(&line) {

@@ -1,5 +1,5 @@
 use std::io::{self, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use quorate_member::Config;
@@ -12,6 +12,7 @@ use tonic::{Code, Status};
 
 use super::startup::{ENTRY_OVERHEAD_BYTES, max_frame};
 use super::*;
+use crate::mutex::lock;
 use crate::net::stubs::etcdserverpb::cluster_client::ClusterClient;
 use crate::net::stubs::etcdserverpb::kv_client::KvClient;
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
@@ -36,14 +37,14 @@ impl Log {
     }
 
     fn text(&self) -> String {
-        let log = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let log = lock(&self.0);
         String::from_utf8_lossy(&log).into_owned()
     }
 }
 
 impl Write for Log {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).write(bytes)
+        lock(&self.0).write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {

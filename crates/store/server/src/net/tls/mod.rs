@@ -15,7 +15,7 @@ use std::io;
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use rcgen::{CertificateParams, KeyPair};
 use tokio_rustls::TlsStream;
@@ -31,6 +31,7 @@ use tokio_rustls::rustls::{
 use tracing::{info, warn};
 
 use super::Socket;
+use crate::mutex::lock;
 use crate::settings::{TlsSettings, TlsVersion};
 use chain_verification::Authorities;
 use peer_address::PeerAddresses;
@@ -127,7 +128,7 @@ impl Certificates {
     }
 
     fn renewed(&self) -> MutexGuard<'_, LoadedConfigs> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = lock(&self.current);
         let stamps = stamps(&self.tls);
         if stamps != current.read {
             current.read = stamps;

@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use tokio::task::JoinSet;
 
 use super::x509::Certificate;
+use crate::mutex::lock;
 use crate::options::Host;
 
 /// The member's own source address, and the hosts of its peers.
@@ -30,7 +31,7 @@ impl PeerAddresses {
     }
 
     fn dialled(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.dialled.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.dialled)
     }
 
     /// A certificate passes if it names no host at all, if it names the address, if one of its

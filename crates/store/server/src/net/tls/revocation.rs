@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -17,6 +17,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::x509::Certificate;
 use super::{FileStamp, TlsError, stamp};
+use crate::mutex::lock;
 
 /// How soon a connection is closed on which nothing happens.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -68,7 +69,7 @@ impl Revocations {
     /// Reads the file if it has changed, or if `is_due`. Returns the result of the last reading.
     fn reload_if(&self, is_due: fn(&Reading) -> bool) -> Result<(), String> {
         let stamp = stamp(&self.file);
-        let mut last = self.last_read.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.last_read);
         if stamp != last.stamp || is_due(&last) {
             let result = read(&self.file).map(|serials| drop(self.serials.send_replace(serials)));
             *last = Reading { stamp, result: result.map_err(|error| error.to_string()) };

@@ -10,7 +10,7 @@ use quorate_engine::quantity::Choices;
 use quorate_engine::{Nanos, Seed};
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::Scheduling;
-use quorate_run_core::cluster::{Cluster, Description, MachinesSpec, Planner, Search};
+use quorate_run_core::cluster::{Cluster, Description, Exploration, MachinesSpec, Planner};
 use quorate_run_core::front_ends::caller::{self, Today, file_name, folder_name, shell_line};
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
 use quorate_run_core::plan::{Plan, Project};
@@ -120,8 +120,8 @@ impl Planner for CrashPlanner {
         }
     }
 
-    fn search(&self) -> Search {
-        Search::Finite
+    fn exploration(&self) -> Exploration {
+        Exploration::Finite
     }
 
     /// A tool may work on all that it finds in a folder, so it must miss none of the user's files.

@@ -21,7 +21,7 @@ use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_linux::host_files::HostFiles;
 
-use crate::cluster::Search;
+use crate::cluster::Exploration;
 use crate::failures::known_failures::names_of_command;
 use crate::plan::result_files::{DIAGNOSIS_FILE, REPORT_FILE};
 use crate::plan::run_mode::RunMode;
@@ -83,14 +83,15 @@ impl Subject for Cluster {
         // With one in twenty, repeating took a tenth of a campaign.
         limits.twice_in = 100;
         limits.shrink = ShrinkLimits { reruns: 150, steps: 1_500_000, time: None };
-        if self.planner.search() == Search::Finite {
+        if self.planner.exploration() == Exploration::Finite {
             limits.extend_from = u64::MAX;
         }
         limits
     }
 
     fn guide(&self) -> Option<&dyn Guide<Plan>> {
-        matches!(self.planner.search(), Search::Guided | Search::GuidedFromAnyStart).then_some(self)
+        matches!(self.planner.exploration(), Exploration::Guided | Exploration::GuidedFromAnyStart)
+            .then_some(self)
     }
 }
 
@@ -122,7 +123,7 @@ impl Guide<Plan> for Cluster {
     }
 
     fn shares_any_start(&self) -> bool {
-        self.planner.search() == Search::GuidedFromAnyStart
+        self.planner.exploration() == Exploration::GuidedFromAnyStart
     }
 
     fn is_new_start(&self, plan: &Plan) -> Option<bool> {

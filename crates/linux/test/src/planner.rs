@@ -11,7 +11,7 @@ use quorate_base::Cancellation;
 use quorate_engine::campaign::Fork;
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::conditions::RandomSeeds;
-use quorate_run_core::cluster::{Cluster, Planner, Search};
+use quorate_run_core::cluster::{Cluster, Exploration, Planner};
 use quorate_run_core::front_ends::caller;
 use quorate_run_core::plan::test_control::TestOrder;
 use quorate_run_core::plan::test_harness::Harness;
@@ -89,8 +89,8 @@ impl Planner for TestPlanner {
         })
     }
 
-    fn search(&self) -> Search {
-        Search::GuidedFromAnyStart
+    fn exploration(&self) -> Exploration {
+        Exploration::GuidedFromAnyStart
     }
 
     /// A test runner finds its tests by listing folders, so it must miss none of the user's.

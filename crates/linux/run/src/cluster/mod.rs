@@ -46,7 +46,7 @@ pub(crate) use self::groups::LINK_FAULTS;
 pub(crate) use self::node_specs::{
     ContainerChange, Group, NodeContainer, NodeOverride, UpgradeSpec,
 };
-pub use self::planner::{Planner, Search};
+pub use self::planner::{Exploration, Planner};
 pub(crate) use self::triggered_faults::TriggeredSpec;
 pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};
 use crate::plan::Project;

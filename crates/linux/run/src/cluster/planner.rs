@@ -20,8 +20,8 @@ pub trait Planner: Any + Debug + Send + Sync {
         Vec::new()
     }
 
-    fn search(&self) -> Search {
-        Search::Guided
+    fn exploration(&self) -> Exploration {
+        Exploration::Guided
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
@@ -36,7 +36,7 @@ pub trait Planner: Any + Debug + Send + Sync {
 
 /// How a campaign goes through the plans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Search {
+pub enum Exploration {
     /// Only a fixed number of seeds have plans, so it must not add further ones.
     Finite,
     /// It draws each plan afresh.

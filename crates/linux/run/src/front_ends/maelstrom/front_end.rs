@@ -5,7 +5,7 @@ use quorate_engine::{Nanos, ScheduledFault, Seed};
 
 use super::figures::UNAVAILABLE;
 use super::{MaelstromPlan, MaelstromSpec};
-use crate::cluster::{Cluster, Planner, Search};
+use crate::cluster::{Cluster, Exploration, Planner};
 use crate::front_ends::of_nodes;
 use crate::plan::{FrontEnd, Plan, RunSetup, SimulatedClients};
 use crate::shrinking;
@@ -34,8 +34,8 @@ impl Planner for MaelstromSpec {
     }
 
     /// The figures are those of whole runs.
-    fn search(&self) -> Search {
-        Search::Unguided
+    fn exploration(&self) -> Exploration {
+        Exploration::Unguided
     }
 }
 

@@ -210,6 +210,9 @@ pub enum RaftEvent {
         /// The future leader.
         to: NodeId,
     },
+    /// The driver wants an election, since it cannot serve as the leader and nobody takes over. The
+    /// core ignores it unless this member leads.
+    StepDown,
     /// The transport knows that a message to this member is lost. Later messages may be lost as
     /// well.
     Unreachable(NodeId),

@@ -9,6 +9,9 @@
 //! That is about the log. All else is judged by its symptom, a [standstill](super::standstill).
 //! Followers do not report on theirs, so a leader waits for the longest time that a batch of the log
 //! may take, and then offers its place to each in turn. One that stands still too declines.
+//!
+//! Followers that wait for the leader's snapshot cannot take over, and yet keep it in office. If it
+//! commits nothing without them, it steps down: they may reach a better leader that it does not.
 
 use std::collections::VecDeque;
 
@@ -24,6 +27,8 @@ use crate::features::standstill::Standstill;
 /// The election timeouts after which a batch counts as stalled, at least and at most.
 const MIN_TIMEOUTS: u64 = 2;
 const MAX_TIMEOUTS: u64 = 8;
+/// The election timeouts after which a leader gives a handover up, at most.
+const HANDOVER_TIMEOUTS: u64 = 2;
 /// For this long, batches may take twice as long as the slowest one that has completed.
 const MEMORY_NS: u64 = 600_000_000_000;
 /// How many times as long as a follower the leader may take for an entry. With equal disks it takes
@@ -47,6 +52,8 @@ pub(crate) struct DiskStall {
     leads_since: Option<u64>,
     /// When it last gave way for a follower's snapshot.
     gave_way_at: Option<u64>,
+    /// The commit index at which it last stepped down, and how often it has done so there.
+    stepped_down: (LogIndex, u32),
     /// As a leader: its appends that are not durable here, in order.
     appends: VecDeque<Append>,
     /// The handovers that were begun during this stall.
@@ -161,8 +168,27 @@ impl DiskStall {
         self.stands_still(core) && self.is_overdue(self.leads_since, core) && may_be_own_fault
     }
 
+    /// Returns whether it does. It may be elected again, and then waits twice as long, so that even
+    /// the slowest transfer comes to an end.
+    fn step_down_if_stuck(&mut self, core: &Core, actions: &mut Actions) -> bool {
+        let commit = core.consensus.raft.view().commit;
+        let times = if self.stepped_down.0 == commit { self.stepped_down.1 } else { 0 };
+        let timeouts = 2_u64.saturating_pow(times).saturating_mul(MAX_TIMEOUTS + HANDOVER_TIMEOUTS);
+        let patience = core.config.election_timeout_ns.saturating_mul(timeouts);
+        let is_stuck = self.standstill.of_commits(self.now) >= patience
+            && self.standstill.of_transfers() >= patience;
+        if is_stuck {
+            self.stepped_down = (commit, times + 1);
+            actions.push(Action::Step(RaftEvent::StepDown));
+        }
+        is_stuck
+    }
+
     /// Begins a handover, if this member leads and another may do better.
     pub(crate) fn hand_over_if_stalled(&mut self, core: &Core, actions: &mut Actions) {
+        if self.step_down_if_stuck(core, actions) {
+            return;
+        }
         let view = core.consensus.raft.view();
         let is_blocked = self.is_blocked(core);
         if !(self.is_stalled || is_blocked) || view.transfer.is_some() {

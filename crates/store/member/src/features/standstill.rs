@@ -31,6 +31,8 @@ pub(super) struct Standstill {
     /// Since when a backlog that does not shrink has left no room for writes.
     backlog_since: Option<u64>,
     transfers: BTreeMap<NodeId, Transfer>,
+    /// A leader's commit index, and since when later entries wait to be committed.
+    uncommitted: Option<(LogIndex, u64)>,
     /// The last upkeeps, oldest first. They span two intervals.
     upkeeps: [u64; 3],
 }
@@ -64,6 +66,11 @@ impl Standstill {
         waiting.map(|it| it.waited_at - it.advanced_at).max().unwrap_or(0)
     }
 
+    /// For how long the member has led without committing any of its waiting entries.
+    pub(super) fn of_commits(&self, now: u64) -> u64 {
+        self.uncommitted.map_or(0, |(_, since)| now - since)
+    }
+
     pub(super) fn note_upkeep(&mut self, now: u64) {
         self.upkeeps = [self.upkeeps[1], self.upkeeps[2], now];
     }
@@ -95,6 +102,14 @@ impl Standstill {
         self.follow_entries(core, is_loading, now);
         self.backlog_since = core.is_store_backlogged().then(|| self.backlog_since.unwrap_or(now));
         self.follow_transfers(core, snapshots, now);
+        self.follow_commits(core, now);
+    }
+
+    fn follow_commits(&mut self, core: &Core, now: u64) {
+        let view = core.consensus.raft.view();
+        let same = self.uncommitted.filter(|(commit, _)| *commit == view.commit);
+        let waits = core.consensus.leads() && view.commit < view.log.last_index();
+        self.uncommitted = waits.then(|| same.unwrap_or((view.commit, now)));
     }
 
     fn follow_entries(&mut self, core: &Core, is_loading: bool, now: u64) {

@@ -354,6 +354,12 @@ impl Raft {
         self.reset_election_timer();
     }
 
+    pub(crate) fn handle_step_down(&mut self) {
+        if matches!(self.role, RoleState::Leader(_)) {
+            self.become_follower(None);
+        }
+    }
+
     fn other_voters(&self) -> Vec<NodeId> {
         let configuration = self.configuration();
         let mut voters = configuration.members();

@@ -104,6 +104,17 @@ fn a_late_refusal_moves_the_probe_past_what_the_follower_has() {
     assert_eq!((follower.matched.next(), follower.next), (first, first.next()));
 }
 
+#[test]
+fn only_a_leader_heeds_a_request_to_step_down() {
+    let mut group = Group::with_leader(3, Options::default());
+    let term = group.view(N1).term;
+    group.event(N2, RaftEvent::StepDown);
+    assert_eq!(group.view(N2).leader, Some(N1));
+    group.event(N1, RaftEvent::StepDown);
+    let view = group.view(N1);
+    assert_eq!((view.role, view.leader, view.term), (Role::Follower, None, term));
+}
+
 /// The leader may have asked a member that has become a learner since, or a leader.
 #[test]
 fn learners_and_leaders_ignore_a_request_to_stand() {

@@ -25,6 +25,8 @@ const RUNS_OF_A_CONTROL: u64 = 500;
 const SEED_DISTANCE: u64 = 1_000_000;
 /// A campaign ends after this number of reports that the canary does not accept.
 const MAX_OTHERS: usize = 50;
+/// The violation of a run that never ends, and so has no trace to compare.
+const HANG: &str = "Hang";
 /// The invariant that ties a run to the proof, and the control that leaves only this one.
 const TIE: &str = "FollowsProof";
 const TIE_ALONE: &str = "tie-alone";
@@ -186,7 +188,7 @@ fn replay(canary: &Canary, report: &Report, quorate: Quorate<'_>) -> Result<Opti
         Some(answer.end.to_string())
     } else if last["violation"] != report.violation {
         Some(format!("the replay reports {}", last["violation"]))
-    } else if last["same_trace"] != true {
+    } else if last["same_trace"] != true && report.violation != HANG {
         Some("another trace hash".into())
     } else {
         None

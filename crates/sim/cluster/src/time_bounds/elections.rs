@@ -104,7 +104,10 @@ impl Elections {
                 self.replies.entry(from).and_modify(|replied| *replied = now);
             }
             Body::TimeoutNow if listens && is_voter() && own_log() >= least => {
-                expect_at_voters(member, Kind::RequestVote, messages);
+                let waits = [messages.owing_since, messages.writing_since];
+                if waits.into_iter().all(|since| clock.is_early(Promise::Decline, since)) {
+                    expect_at_voters(member, Kind::RequestVote, messages);
+                }
             }
             _ => {}
         }

@@ -15,7 +15,9 @@
 //!   its directory returned. Until then each of these is, independently, done or not done. A
 //!   rename is never half done.
 //! - A file that [`Disk::set_len`] has extended reads as zeros where it was not written.
+//! - A sector may become unreadable. A write of a part of it then fails too.
 
+mod bad_sectors;
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
 mod deferred_read;
@@ -31,6 +33,8 @@ mod uncached;
 
 use bytes::Bytes;
 
+#[doc(hidden)]
+pub use bad_sectors::{read_ahead, read_past_bad_sectors};
 #[doc(hidden)]
 pub use deferred_read::{DiskRead, ReadKind, ReadValue};
 pub use delegate_reads::DiskView;

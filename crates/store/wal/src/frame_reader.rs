@@ -29,6 +29,8 @@ pub(crate) struct Reader<'a> {
     data_end: u64,
     /// The size of a read.
     pub(crate) chunk_bytes: u64,
+    /// Whether a bad sector reads as damaged bytes. Otherwise it is an error.
+    pub(crate) passes_bad_sectors: bool,
     /// The bytes that were read last, and their offset.
     chunk: Bytes,
     chunk_at: u64,
@@ -62,6 +64,7 @@ impl<'a> Reader<'a> {
             len: disk.len(file)?,
             data_end: disk.data_end(file)?,
             chunk_bytes: CHUNK_BYTES,
+            passes_bad_sectors: true,
             chunk: Bytes::new(),
             chunk_at: 0,
         })
@@ -79,7 +82,7 @@ impl<'a> Reader<'a> {
         let held = self.chunk_at + self.chunk.len() as u64;
         if at < self.chunk_at || at + len > held {
             let ahead = self.data_end.saturating_sub(at).min(self.chunk_bytes);
-            self.chunk = self.disk.read(self.file, at, len.max(ahead) as usize)?;
+            self.chunk = self.read(at, len.max(ahead))?;
             self.chunk_at = at;
         }
         let start = (at - self.chunk_at) as usize;
@@ -195,7 +198,14 @@ impl<'a> Reader<'a> {
     }
 
     fn data(&self) -> Result<Bytes, DiskError> {
-        self.disk.read(self.file, 0, self.data_end as usize)
+        self.read(0, self.data_end)
+    }
+
+    fn read(&self, at: u64, len: u64) -> Result<Bytes, DiskError> {
+        match self.passes_bad_sectors {
+            true => quorate_vfs::read_past_bad_sectors(self.disk, self.file, at, len as usize),
+            false => self.disk.read(self.file, at, len as usize),
+        }
     }
 
     /// The size of the record after the length field at `at`, if its checksum is right. Ignores the
@@ -215,7 +225,7 @@ impl<'a> Reader<'a> {
         let mut at = at;
         while at < self.data_end {
             let len = (self.data_end - at).min(CHUNK_BYTES);
-            let chunk = self.disk.read(self.file, at, len as usize)?;
+            let chunk = self.read(at, len)?;
             // Where the file system reports no holes, this reads the whole preallocated space.
             // Without an early exit, the compiler compares many bytes at once.
             if chunk.iter().fold(0, |bits, byte| bits | byte) != 0 {

@@ -178,6 +178,7 @@ fn read(
         scan.continue_at(cursor);
     }
     scan.reader.chunk_bytes = scan.reader.chunk_bytes.min(budget);
+    scan.reader.passes_bad_sectors = false;
     let until = scan.at + budget;
     loop {
         if limit.is_some_and(|limit| scan.at >= limit) {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::Unsynced;
+use super::flaws::Flaws;
 use crate::SECTOR_BYTES;
 
 const SECTOR: usize = SECTOR_BYTES as usize;
@@ -27,8 +28,9 @@ pub struct MemFile {
     before: Vec<u8>,
     /// The first and last sector of each multi-sector write since the last sync.
     writes: Vec<(u64, u64)>,
-    /// The bytes in which bits have rotted since they were written, each with its original value.
-    rotten: Vec<(usize, u8)>,
+    flaws: Flaws,
+    /// The flaws in the durable contents of the dirty sectors.
+    flaws_before: Flaws,
     /// The durable content of sectors that a failed sync has left clean without writing them.
     stale: BTreeMap<usize, Vec<u8>>,
 }
@@ -123,7 +125,7 @@ impl MemFile {
             self.data.resize(end, 0);
         }
         self.data[start..end].copy_from_slice(data);
-        self.rotten.retain(|(byte, _)| !(start..end).contains(byte));
+        self.flaws.clear(start..end);
         self.len = self.len.max(end as u64);
     }
 
@@ -135,6 +137,9 @@ impl MemFile {
             self.mark_dirty(len / SECTOR, (self.data.len() - 1) / SECTOR);
             self.data.truncate(len);
         }
+        if len <= self.len {
+            self.flaws.clear(len as usize..usize::MAX);
+        }
         (self.len, self.shortest_len) = (len, self.shortest_len.min(len));
     }
 
@@ -142,6 +147,7 @@ impl MemFile {
     pub fn sync(&mut self) {
         (self.durable_len, self.shortest_len) = (self.len, self.len);
         self.dirty.clear();
+        self.flaws_before = Flaws::default();
         self.before.clear();
         self.writes.clear();
     }
@@ -203,24 +209,57 @@ impl MemFile {
         let sector = (byte / SECTOR) as u64;
         match self.dirty.binary_search_by_key(&sector, |dirty| dirty.sector) {
             Err(_) => {
-                if !self.rotten.iter().any(|(rotten, _)| *rotten == byte) {
-                    self.rotten.push((byte, self.data[byte]));
-                }
+                self.flaws.rot(byte, self.data[byte]);
                 self.data[byte] ^= mask;
             }
             Ok(position) => {
                 let Some(slot) = self.dirty[position].before else { return false };
-                self.before[slot as usize * SECTOR + byte % SECTOR] ^= mask;
+                let durable = &mut self.before[slot as usize * SECTOR + byte % SECTOR];
+                self.flaws_before.rot(byte, *durable);
+                *durable ^= mask;
             }
         }
         true
     }
 
-    /// The offsets of the bytes that bit rot has changed.
+    /// Makes a sector unreadable, unless it is that already or is about to be written.
+    pub(super) fn spoil_sector(&mut self, sector: u64) -> bool {
+        self.unsynced_sectors().all(|dirty| dirty != sector)
+            && self.flaws.make_unreadable(sector as usize)
+    }
+
+    /// Takes a write for done that has not arrived.
+    pub(super) fn lose_write(&mut self, offset: u64, data: &[u8]) {
+        let start = offset as usize;
+        let bytes = start..start + data.len();
+        if self.flaws.is_readable(bytes.clone()) {
+            self.flaws.clear(bytes.clone());
+        }
+        bytes.zip(data).for_each(|(byte, right)| self.flaws.rot(byte, *right));
+    }
+
+    pub(super) fn is_readable(&self, offset: u64, len: usize) -> bool {
+        self.flaws.is_readable(offset as usize..(offset as usize).saturating_add(len))
+    }
+
+    /// Whether a write needs nothing of a bad sector. To write a part of one, the system has to read
+    /// the rest.
+    pub(super) fn is_writable(&self, offset: u64, len: usize) -> bool {
+        let end = offset + len as u64;
+        let keeps_start = !offset.is_multiple_of(SECTOR_BYTES);
+        let keeps_end = !end.is_multiple_of(SECTOR_BYTES) && end < self.len;
+        (!keeps_start || self.is_readable(offset, 1)) && (!keeps_end || self.is_readable(end, 1))
+    }
+
+    /// See [`MemDisk::rotten_bytes`](super::MemDisk::rotten_bytes).
     pub(super) fn rotten_bytes(&self) -> impl Iterator<Item = u64> {
-        let is_there =
-            |(byte, was): &&(usize, u8)| self.data.get(*byte).is_some_and(|now| now != was);
-        self.rotten.iter().filter(is_there).map(|(byte, _)| *byte as u64)
+        self.flaws.bytes_in(&self.data).map(|byte| byte as u64)
+    }
+
+    /// Whether the file has a flaw now, or may have one after a loss of power.
+    pub(super) fn has_flaws(&self) -> bool {
+        self.rotten_bytes().next().is_some()
+            || !self.dirty.is_empty() && !self.flaws_before.is_empty()
     }
 
     /// Undoes the sectors and the length that were not synced, unless `keep` returns true. Returns
@@ -249,6 +288,7 @@ impl MemFile {
         }
         if self.len < self.data_end() {
             self.data.truncate(self.len as usize);
+            self.flaws.clear(self.len as usize..usize::MAX);
         }
         self.sync();
         torn
@@ -268,6 +308,9 @@ impl MemFile {
                 }
             };
             let before = self.save(sector);
+            if !(self.flaws.is_empty() && self.flaws_before.is_empty()) {
+                self.flaws_before.copy_sector(&self.flaws, sector);
+            }
             self.dirty.insert(position, DirtySector { sector: sector as u64, before });
         }
     }
@@ -288,6 +331,7 @@ impl MemFile {
 
     fn restore(&mut self, sector: usize, before: Option<u32>) {
         let start = sector * SECTOR;
+        self.flaws.copy_sector(&self.flaws_before, sector);
         match before {
             Some(slot) => {
                 if self.data.len() < start + SECTOR {

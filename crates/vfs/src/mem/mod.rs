@@ -6,6 +6,7 @@
 mod directories;
 mod faults;
 mod file;
+mod flaws;
 #[cfg(test)]
 mod tests;
 
@@ -237,6 +238,9 @@ impl ReadDisk for MemDisk {
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         let held = self.file(file)?;
         let right = held.read(offset, len);
+        if !held.is_readable(offset, right.len()) || self.faults.borrow_mut().read_fails(file) {
+            return Err(io_error(file, "read"));
+        }
         let elsewhere = |random: u64| {
             // Read at least one byte away, at an offset that still leaves the full length if
             // possible.
@@ -284,7 +288,9 @@ impl Disk for MemDisk {
     }
 
     fn write(&mut self, file: &DiskPath, offset: u64, data: &[u8]) -> Result<(), DiskError> {
-        self.file(file)?;
+        if !self.file(file)?.is_writable(offset, data.len()) {
+            return Err(io_error(file, "write"));
+        }
         self.faults.get_mut().require_space(file)?;
         let Some(spared) = self.faults.get_mut().fails() else {
             self.file_mut(file)?.write(offset, data);

@@ -3,6 +3,9 @@
 //! A repaired record equals the original byte for byte: a copy must have the length and the
 //! checksum in the keys file. A record has the same bytes on every member, though at different
 //! offsets. The member fetches the copies.
+//!
+//! A record in a bad sector cannot be overwritten: to write a part of a sector, the system has to
+//! read the rest. So its copy stays in memory, until a merge has moved the segment to new files.
 
 mod from_local_copies;
 
@@ -15,7 +18,7 @@ use crate::revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
 use crate::revision_log::keys_file::{KeysEntry, check_keys};
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
 use crate::revision_log::segment::{Segment, SegmentId};
-use crate::revision_log::{RevisionLog, rebuild_keys};
+use crate::revision_log::{RevisionLog, Slot, rebuild_keys};
 
 /// Why a repair was not made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -78,6 +81,11 @@ impl<'a> Repairer<'a> {
         let mut frame = Vec::with_capacity(HEADER_BYTES + record.len());
         frame.extend_from_slice(&header.encode(segment.info.seed(), offset));
         frame.extend_from_slice(record);
+        if damage.what.is_bad_sector() {
+            self.keyspace.log_mut().segment_mut(slot).substitutes.insert(offset, frame.into());
+            self.rewrite(slot);
+            return Ok(());
+        }
         let dir =
             &self.keyspace.log().storage.as_ref().expect("a store with files has a directory").dir;
         let file = damage.segment.data_file(dir);
@@ -129,12 +137,17 @@ impl<'a> Repairer<'a> {
         if entry.is_some_and(|entry| entry.record.is_tombstone) {
             return self.salvage_with(damage, &Bytes::new(), disk);
         }
+        self.rewrite(slot);
+        true
+    }
+
+    /// Has a merge move a segment's live records to new files.
+    fn rewrite(&mut self, slot: Slot) {
         if slot == self.keyspace.log().tail_slot() {
             self.keyspace.log_mut().end_tail();
         }
         self.keyspace.log_mut().segment_mut(slot).must_rewrite = true;
         self.resume_merges();
-        true
     }
 
     /// Rebuilds a segment's keys file from its data in one step. The old file stays until the new

@@ -83,6 +83,11 @@ impl Damage {
 }
 
 impl Defect {
+    /// Whether the medium has failed the read.
+    pub(crate) fn is_bad_sector(&self) -> bool {
+        matches!(self, Defect::Unreadable(error) if matches!(**error, DiskError::Io { .. }))
+    }
+
     pub(crate) fn is_not_ready(&self) -> bool {
         matches!(self, Defect::Unreadable(error) if matches!(**error, DiskError::NotReady { .. }))
     }

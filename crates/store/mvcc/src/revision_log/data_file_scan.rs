@@ -1,7 +1,7 @@
 //! Reads a segment's data from its beginning, without the keys file.
 
 use bytes::Bytes;
-use quorate_vfs::{Disk, DiskPath};
+use quorate_vfs::{Disk, DiskPath, read_ahead};
 
 use super::damage::Defect;
 use super::keys_file::{KeysEntry, KeysReader, KeysWriter};
@@ -186,7 +186,7 @@ impl DataScan {
             return Err(Defect::Missing);
         }
         let len = wanted.max(READ_BYTES).min(left as usize);
-        self.buffer = disk.read(&self.file, self.scanned.len, len).map_err(Defect::from)?;
+        self.buffer = read_ahead(disk, &self.file, self.scanned.len, wanted, len)?;
         if self.buffer.len() < wanted { Err(Defect::Missing) } else { Ok(()) }
     }
 }

@@ -251,7 +251,7 @@ impl KeysReader {
         }
         let left = self.len - self.read.len;
         let len = wanted.max(READ_BYTES).min(left as usize);
-        let bytes = disk.read(&self.file, self.read.len, len).map_err(Defect::from)?;
+        let bytes = quorate_vfs::read_ahead(disk, &self.file, self.read.len, wanted, len)?;
         if bytes.len() < wanted {
             return Err(Defect::Missing);
         }

@@ -31,8 +31,7 @@ impl RevisionLog {
         let storage = self.storage.as_ref().expect("a store with files has a directory");
         let left = u64::from(segment.written).saturating_sub(u64::from(entry.offset));
         let wanted = len.max(READ_BYTES).min(usize::try_from(left).unwrap_or(usize::MAX));
-        let file = segment.info.id.data_file(&storage.dir);
-        *piece = (entry.offset, disk.read(&file, u64::from(entry.offset), wanted)?);
+        *piece = (entry.offset, segment.read(&storage.dir, entry.offset, len, wanted, disk)?);
         if piece.1.len() < len { Err(Defect::Missing) } else { Ok(piece.1.slice(..len)) }
     }
 

@@ -548,16 +548,14 @@ pub(crate) fn read_frame(
     bound: usize,
     disk: &dyn Disk,
 ) -> Result<(FrameHeader, Bytes), Defect> {
-    let file = segment.data_file(dir);
-    let read = |len| disk.read(file, u64::from(offset), len).map_err(Defect::from);
-    let mut bytes = read(bound.max(HEADER_BYTES))?;
+    let mut bytes = segment.read(dir, offset, HEADER_BYTES, bound.max(HEADER_BYTES), disk)?;
     if bytes.len() < HEADER_BYTES {
         return Err(Defect::Missing);
     }
     let header = FrameHeader::decode(&bytes, segment.info.seed(), offset).ok_or(Defect::Header)?;
     let frame_len = usize::try_from(header.frame_len()).map_err(|_| Defect::Header)?;
     if bytes.len() < frame_len {
-        bytes = read(frame_len)?;
+        bytes = segment.read(dir, offset, frame_len, frame_len, disk)?;
     }
     Ok((header, body_of(header, &bytes)?))
 }

@@ -230,9 +230,7 @@ impl Walk<'_> {
                 self.log.storage.as_ref().expect("a log with written records has a directory");
             let left = (segment.written - self.offset) as usize;
             let wanted = len.max(READ_BYTES).min(left);
-            let file = segment.info.id.data_file(&storage.dir);
-            let bytes = disk.read(&file, u64::from(self.offset), wanted);
-            self.piece = (self.offset, bytes.map_err(Defect::from)?);
+            self.piece = (self.offset, segment.read(&storage.dir, self.offset, len, wanted, disk)?);
             if self.piece.1.len() < len {
                 return Err(Defect::Missing);
             }

@@ -7,7 +7,8 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
 
-use quorate_vfs::DiskPath;
+use bytes::Bytes;
+use quorate_vfs::{Disk, DiskError, DiskPath, read_ahead};
 
 use crate::revision::{ChangeRevision, Revision};
 
@@ -173,8 +174,10 @@ pub(crate) struct Segment {
     pub(crate) dead_bytes: u64,
     /// The dead tombstones that a merge had to keep in it. They do not count among `dead_bytes`.
     pub(crate) kept: Option<KeptTombstones>,
-    /// Whether a merge has to remove a dead record that is damaged and that no peer has.
+    /// Whether a merge has to replace its files, since damage cannot be repaired in them.
     pub(crate) must_rewrite: bool,
+    /// The frames that stand in for those in bad sectors until that merge, by their offsets.
+    pub(crate) substitutes: BTreeMap<u32, Bytes>,
     /// Whether the files exist, or their creation is queued.
     pub(crate) has_files: bool,
     /// The cached path of the data file, which each read needs.
@@ -184,6 +187,21 @@ pub(crate) struct Segment {
 }
 
 impl Segment {
+    /// Reads from the frame at `offset` on: `needed` bytes, and up to `wanted` if they can be read.
+    pub(crate) fn read(
+        &self,
+        dir: &DiskPath,
+        offset: u32,
+        needed: usize,
+        wanted: usize,
+        disk: &dyn Disk,
+    ) -> Result<Bytes, DiskError> {
+        match self.substitutes.get(&offset) {
+            Some(frame) => Ok(frame.clone()),
+            None => read_ahead(disk, self.data_file(dir), offset.into(), needed, wanted),
+        }
+    }
+
     pub(crate) fn empty(id: SegmentId) -> Segment {
         let info = SegmentInfo::empty(id);
         Segment {
@@ -193,6 +211,7 @@ impl Segment {
             dead_bytes: 0,
             kept: None,
             must_rewrite: false,
+            substitutes: BTreeMap::new(),
             has_files: false,
             data_file: OnceCell::new(),
             marks: RefCell::default(),

@@ -346,6 +346,11 @@ impl Incoming {
                 Err((_, what)) if what.is_not_ready() => {
                     return Err(DiskError::NotReady { path: data_file });
                 }
+                // Later chunks could not be written into it.
+                Err((len, what)) if what.is_bad_sector() => {
+                    self.pending_ops.push(DiskOp::SetLen { file: data_file.clone(), len });
+                    break;
+                }
                 Ok(None) | Err(_) => break,
             };
             if !arriving.follows(&scanned.record) {

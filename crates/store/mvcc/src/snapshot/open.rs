@@ -244,7 +244,16 @@ impl Opener<'_> {
             }
         };
         self.finish(&segments, &mut keyspace)?;
+        if segments.last().is_some_and(|last| !self.can_append_to(last)) {
+            keyspace.log_mut().end_tail();
+        }
         Ok(keyspace)
+    }
+
+    /// An append to a bad sector would fail after every start.
+    fn can_append_to(&self, info: &SegmentInfo) -> bool {
+        let last_byte = info.data.len.saturating_sub(1);
+        self.disk.read(&info.id.data_file(self.dir), last_byte, 1).is_ok()
     }
 
     fn load_all(

@@ -21,6 +21,7 @@ use std::fmt;
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
 use quorate_proto::{raftpb, snappb};
+use quorate_vfs::read_past_bad_sectors;
 
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath, ReadDisk};
 use crate::segment::DAMAGED_SUFFIX;
@@ -157,7 +158,7 @@ pub fn load_newest(
             continue;
         }
         let len = disk.len(&file)?;
-        let read = || Ok::<_, DiskError>(parse(disk.read(&file, 0, len as usize)?, id));
+        let read = || read_past_bad_sectors(disk, &file, 0, len as usize).map(|it| parse(it, id));
         // The disk may have misdirected the first read.
         let parsed = match read()? {
             Err(_) => read()?,

@@ -1,13 +1,15 @@
-//! Injected faults of a simulated disk: failed operations, failed syncs, no space left, rot, and
-//! misdirected reads.
+//! Injected faults of a simulated disk: failed operations, failed syncs, no space left, rot, bad
+//! sectors, and reads that fail or are misdirected.
 //!
 //! Owns the armed faults, and the counts of those that have struck. Draws no random numbers:
 //! callers pass random bits.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use super::MemDisk;
-use crate::{DiskError, DiskPath};
+use crate::{DiskError, DiskPath, SECTOR_BYTES};
 
 /// A failure that a [`MemDisk`] shows once, at the first opportunity.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,6 +44,11 @@ pub enum DiskFailure {
         /// Bit `i % 64` says whether the `i`-th dirty sector has reached the medium.
         spared: u64,
     },
+    /// A read of a file in `dir` fails. The file is intact.
+    Read {
+        /// The directory.
+        dir: DiskPath,
+    },
 }
 
 /// The numbers of injected faults that took effect, by kind.
@@ -64,6 +71,9 @@ pub(super) struct Faults {
     armed: Vec<DiskFailure>,
     full: bool,
     struck: FaultCounts,
+    failed_reads: u64,
+    /// The files of which a read has failed or was misdirected, although they were intact.
+    misread: BTreeSet<DiskPath>,
 }
 
 impl Faults {
@@ -117,6 +127,16 @@ impl Faults {
         Err(DiskError::NoSpace { path: path.clone() })
     }
 
+    /// Whether the current read has to fail.
+    pub(super) fn read_fails(&mut self, file: &DiskPath) -> bool {
+        let is_due = |it: &DiskFailure| matches!(it, DiskFailure::Read { dir } if file.is_in(dir));
+        let Some(position) = self.armed.iter().position(is_due) else { return false };
+        self.armed.remove(position);
+        self.failed_reads += 1;
+        self.misread.insert(file.clone());
+        true
+    }
+
     /// The wrong bytes that a read returns, if it is misdirected. `elsewhere` reads as many bytes
     /// at an offset that it derives from its argument.
     pub(super) fn misdirect(
@@ -138,6 +158,7 @@ impl Faults {
         }
         self.armed.remove(position);
         self.struck.misdirected_reads += 1;
+        self.misread.insert(file.clone());
         Some(wrong)
     }
 }
@@ -159,11 +180,12 @@ impl MemDisk {
         self.faults.get_mut().armed.clear();
     }
 
-    /// Removes and returns the misdirected reads that have not struck, so that a check can read the
+    /// Removes and returns the faults of reads that have not struck, so that a check can read the
     /// disk.
     pub fn disarm_reads(&mut self) -> Vec<DiskFailure> {
-        let is_read =
-            |failure: &mut DiskFailure| matches!(failure, DiskFailure::MisdirectedRead { .. });
+        let is_read = |failure: &mut DiskFailure| {
+            matches!(failure, DiskFailure::MisdirectedRead { .. } | DiskFailure::Read { .. })
+        };
         self.faults.get_mut().armed.extract_if(.., is_read).collect()
     }
 
@@ -175,6 +197,19 @@ impl MemDisk {
     /// The faults that have struck since the last call.
     pub fn take_struck(&mut self) -> FaultCounts {
         std::mem::take(&mut self.faults.get_mut().struck)
+    }
+
+    /// How many [failed reads](DiskFailure::Read) have struck since the last call.
+    #[doc(hidden)]
+    pub fn take_failed_reads(&mut self) -> u64 {
+        std::mem::take(&mut self.faults.get_mut().failed_reads)
+    }
+
+    /// Whether a read of a file in `dir` has ever failed in passing, or was misdirected.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_misread(&self, dir: &DiskPath) -> bool {
+        self.faults.borrow().misread.iter().any(|file| file.is_in(dir))
     }
 
     /// The end offset of a file's durable data; 0 if the file does not exist or its name is not
@@ -197,7 +232,42 @@ impl MemDisk {
         self.files.get_mut(&id).expect("a named file is held").flip_bit(bit)
     }
 
-    /// The bytes of files in which bits have rotted, and that were not written since.
+    /// Makes the sector with a file's durable `byte` fail every read, and every write of a part of
+    /// it, until it is written whole or cut off. Returns whether that changed anything.
+    ///
+    /// # Panics
+    /// If the byte lies at or after the file's [durable end](Self::durable_end).
+    pub fn spoil_sector(&mut self, file: &DiskPath, byte: u64) -> bool {
+        assert!(byte < self.durable_end(file), "byte {byte} of {file} is not on the medium");
+        let id = self.durable.files[file];
+        self.files.get_mut(&id).expect("a named file is held").spoil_sector(byte / SECTOR_BYTES)
+    }
+
+    /// Carries out a write that has gone astray: nothing changes, and its bytes count as rotten.
+    ///
+    /// # Errors
+    /// [`DiskError::NotFound`] if there is no such file.
+    #[doc(hidden)]
+    pub fn lose_write(&mut self, file: &DiskPath, at: u64, data: &[u8]) -> Result<(), DiskError> {
+        self.file_mut(file).map(|held| held.lose_write(at, data))
+    }
+
+    /// A file's bytes as no fault of reads hides them; none if there is no such file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn peek(&self, file: &DiskPath, offset: u64, len: usize) -> Bytes {
+        self.file(file).map(|held| held.read(offset, len)).unwrap_or_default()
+    }
+
+    /// The files that have [rotten bytes](Self::rotten_bytes), or may have after a loss of power. A
+    /// file whose renaming is not durable comes with both names.
+    #[doc(hidden)]
+    pub fn damaged_files(&self) -> impl Iterator<Item = &DiskPath> {
+        let names = self.cached.files.iter().chain(&self.durable.files);
+        names.filter(|(_, id)| self.files[*id].has_flaws()).map(|(path, _)| path)
+    }
+
+    /// The bytes of files that differ from what was written, and the first byte of each bad sector.
     pub fn rotten_bytes(&self) -> impl Iterator<Item = (&DiskPath, u64)> {
         self.cached.files.iter().flat_map(|(path, id)| {
             let file = self.files.get(id).expect("a named file is held");

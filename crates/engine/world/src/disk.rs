@@ -11,7 +11,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
-use quorate_vfs::{DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, PowerLoss, ReadDisk as _};
+use quorate_vfs::{DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, PowerLoss, SECTOR_BYTES};
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Exposed;
@@ -68,6 +68,19 @@ struct Batch {
     bits: u64,
     /// How much longer than usual it takes.
     delay: Nanos,
+    /// The position of a write that has gone astray.
+    misdirected: Option<usize>,
+}
+
+impl Batch {
+    fn execute(&self, at: usize, disk: &mut MemDisk) -> Result<(), DiskError> {
+        match &self.operations[at] {
+            DiskOp::Write { file, offset, data } if self.misdirected == Some(at) => {
+                disk.lose_write(file, *offset, data)
+            }
+            operation => operation.execute(disk),
+        }
+    }
 }
 
 /// One of a disk's queues.
@@ -127,7 +140,7 @@ pub(crate) struct NodeDisk {
     failure: Stream,
     damage: Stream,
     power_losses: u64,
-    /// Reads of the process that are to be misdirected.
+    /// Reads of the process that are to fail, or to be misdirected.
     misreads: Vec<DiskFailure>,
     seed: NoiseSeed,
     node: NodeId,
@@ -171,7 +184,8 @@ impl NodeDisk {
     /// draws the same.
     pub(crate) fn submit(&mut self, lane: Lane, token: u64, operations: Vec<DiskOp>, delay: Nanos) {
         let bits = self.latency.next_u64();
-        self.queues[lane as usize].batches.push_back(Batch { token, operations, bits, delay });
+        let batch = Batch { token, operations, bits, delay, misdirected: None };
+        self.queues[lane as usize].batches.push_back(batch);
     }
 
     /// Begins with the next batch unless one is running, and returns the time at which it will be
@@ -243,7 +257,7 @@ impl NodeDisk {
             return false;
         }
         let data = data.slice(..data.len().min((room.end - room.start) as usize));
-        batch.operations.remove(at);
+        batch.misdirected = Some(at);
         self.overwrite(target, room.start, &data);
         true
     }
@@ -259,8 +273,7 @@ impl NodeDisk {
         if file == target && bytes.start == room.start {
             return false;
         }
-        let data = self.contents.read(file, bytes.start, (bytes.end - bytes.start) as usize);
-        let data = data.expect("what is exposed is there");
+        let data = self.contents.peek(file, bytes.start, (bytes.end - bytes.start) as usize);
         self.overwrite(file, bytes.start, &vec![0; data.len()]);
         self.overwrite(
             target,
@@ -272,8 +285,7 @@ impl NodeDisk {
 
     /// Puts bytes on the medium, below whatever the page cache has there.
     fn overwrite(&mut self, file: &DiskPath, offset: u64, data: &[u8]) {
-        let held = self.contents.read(file, offset, data.len());
-        let held = held.expect("what is exposed is there");
+        let held = self.contents.peek(file, offset, data.len());
         for (at, (old, new)) in (offset..).zip(held.iter().zip(data)) {
             for bit in (0..8).filter(|bit| (old ^ new) >> bit & 1 == 1) {
                 self.contents.flip_bit(file, at * 8 + bit);
@@ -290,8 +302,8 @@ impl NodeDisk {
         queue.running.take().expect("a batch completes after it was started");
         let batch =
             queue.batches.pop_front().expect("a running batch is at the front of the queue");
-        let mut operations = batch.operations.iter();
-        let result = operations.try_for_each(|operation| operation.execute(&mut self.contents));
+        let mut operations = 0..batch.operations.len();
+        let result = operations.try_for_each(|at| batch.execute(at, &mut self.contents));
         let mut undone = 0;
         if result.is_err() {
             // The operations behind a failed one must not be carried out.
@@ -378,14 +390,19 @@ impl NodeDisk {
         }
     }
 
-    /// Arms the misdirected reads before the process reads, so that only its reads go astray and
+    /// Makes the process's next read in a directory fail. Each call adds one.
+    pub(crate) fn fail_read(&mut self, dir: DiskPath) {
+        self.misreads.push(DiskFailure::Read { dir });
+    }
+
+    /// Arms the faults of reads before the process reads, so that only its reads go astray and
     /// not those of observers.
-    pub(crate) fn arm_misdirected_reads(&mut self) {
+    pub(crate) fn arm_reads(&mut self) {
         self.misreads.drain(..).for_each(|failure| self.contents.arm(failure));
     }
 
-    /// Disarms the misdirected reads that are left, now that the process has read what it wanted.
-    pub(crate) fn disarm_misdirected_reads(&mut self) {
+    /// Disarms those that are left, now that the process has read what it wanted.
+    pub(crate) fn disarm_reads(&mut self) {
         self.misreads = self.contents.disarm_reads();
     }
 
@@ -393,6 +410,19 @@ impl NodeDisk {
     pub(crate) fn heal(&mut self) {
         self.misreads.clear();
         self.contents.disarm();
+    }
+
+    /// Makes a sector unreadable whose data is all exposed. Returns whether it did.
+    pub(crate) fn spoil_sector(&mut self, exposed: &[Exposed]) -> bool {
+        let sectors = Vec::from_iter(exposed.iter().flat_map(|Exposed { file, bytes }| {
+            let is_whole = bytes.end == self.contents.durable_end(file);
+            let end =
+                if is_whole { bytes.end.div_ceil(SECTOR_BYTES) } else { bytes.end / SECTOR_BYTES };
+            (bytes.start.div_ceil(SECTOR_BYTES)..end)
+                .map(move |sector| (file, sector * SECTOR_BYTES))
+        }));
+        let chosen = sectors.get(scale(self.damage.next_u64(), sectors.len() as u64) as usize);
+        chosen.is_some_and(|(file, byte)| self.contents.spoil_sector(file, *byte))
     }
 
     /// Flips bits in the exposed parts of one file. Returns how many flips changed a bit.

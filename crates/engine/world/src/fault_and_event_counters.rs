@@ -83,6 +83,10 @@ counts! {
         MisdirectedRead => "misdirected_read",
         /// Faults: a message of the chosen kind was really lost or held back.
         Intercept => "intercept",
+        /// Faults: a read of an intact file really failed.
+        FailedRead => "failed_read",
+        /// Faults: a sector of a durable file really became unreadable.
+        BadSector => "bad_sector",
     }
     ProgramFaults {
         /// Faults: a program was killed on a machine that stayed up.

@@ -47,7 +47,8 @@ impl FaultLog {
     pub(crate) fn begin(&mut self, origin: Origin, planned: &ScheduledFault, now: WorldTime) {
         let kills = matches!(planned.fault, Fault::Crash { .. } | Fault::PowerLoss { .. });
         let down = if kills { planned.fault.nodes() } else { Vec::new() };
-        let ended = matches!(planned.fault, Fault::BitRot { .. }).then_some(now);
+        let ended =
+            matches!(planned.fault, Fault::BitRot { .. } | Fault::BadSector { .. }).then_some(now);
         let fault = ScheduledFault { at: now, ..planned.clone() };
         self.0.push(Entry {
             origin,

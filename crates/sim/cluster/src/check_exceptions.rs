@@ -28,6 +28,8 @@ exceptions! {
     /// AcknowledgedIsDurable: damage has destroyed entries from the log's first rot on, or all
     /// snapshots. The member has to be in doubt instead.
     EntriesLostToDamage,
+    /// DamageHasCause: a read of such files has failed at this member, or has gone astray.
+    MisreadTakenForDamage,
     /// MonotonicMatch: a follower has reported such a loss, so its match index goes back.
     MatchLostToDamage,
     /// PromotedInStep: the leader has not heard yet what the learner lost to damage or to a later
@@ -58,7 +60,7 @@ exceptions! {
     /// Liveness: under constant writes a follower may be behind at every poll. It gets a second to
     /// apply what its leader had applied at the deadline.
     FollowerBehind,
-    /// Liveness: all else is at rest, and a member with rot has not finished a whole scrub yet.
+    /// Liveness: all else is done, and a member with rot has not finished a whole scrub yet.
     SlowScrub,
     /// Liveness: a disk batch that a fault has slowed outlasts the fault, so the bound counts from
     /// the batch's end.
@@ -71,9 +73,6 @@ exceptions! {
 
     /// Fault model: this run spares a quorum of disks, so that it has to recover whatever happens.
     DamageLeftOut,
-    /// RotRepaired: the run ended before the member could repair the rot, for which runs with a quiet
-    /// phase wait. Or the member was removed.
-    RotNotYetRepaired,
     /// CorruptionNoticed: no store is altered while a disk is damaged, since a repair may replace it.
     AlterationLeftOut,
     /// Liveness: the operator skips a change that makes no sense any more, and records why.

@@ -43,12 +43,21 @@ pub fn harmful_rot(disk: &MemDisk) -> impl Iterator<Item = (&DiskPath, u64)> {
         .filter(|(file, byte)| !is_set_aside(file) && !may_rot_unnoticed(file, *byte))
 }
 
-/// The rotten bytes that a running member has to repair.
+/// Whether a file of this kind that is in use has rotten bytes, or may have after a loss of power.
+pub fn has_rot(disk: &MemDisk, files: FileKind) -> bool {
+    disk.damaged_files().any(|file| file.is_in(directory(files)) && !is_set_aside(file))
+}
+
+/// The rotten bytes that a running member has to repair. Those of a lost write count only if the
+/// file reaches them: otherwise a start may have gone back to before that write.
 pub fn rot_to_repair<'a>(
     member: &Member,
     disk: &'a MemDisk,
 ) -> impl Iterator<Item = (&'a DiskPath, u64)> {
-    harmful_rot(disk).filter(|(file, byte)| !lies_behind_all_snapshots(member, file, *byte))
+    harmful_rot(disk).filter(|(file, byte)| {
+        disk.len(file).is_ok_and(|len| *byte < len)
+            && !lies_behind_all_snapshots(member, file, *byte)
+    })
 }
 
 /// Whether a byte is in a file that only snapshots keep, and was appended after the last of them.
@@ -110,11 +119,18 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     parts.into_iter().filter(|part| !part.bytes.is_empty()).collect()
 }
 
-/// The first copy in the log's witness. Without both, a log that loses its end may forget a vote.
-pub fn witness_copy(disk: &MemDisk) -> Option<Exposed> {
+/// The copies in the log's witness that may rot: both while they are intact, and then the damaged
+/// one. Without both, a log that loses its end may forget a vote.
+pub fn witness_copies(disk: &MemDisk) -> Vec<Exposed> {
     let file = directory(FileKind::Log).join(quorate_wal::WITNESS_FILE);
-    let is_written = log_is_durable(disk) && disk.durable_end(&file) > SECTOR_BYTES;
-    is_written.then_some(Exposed { file, bytes: 0..SECTOR_BYTES })
+    let end = disk.durable_end(&file);
+    if !log_is_durable(disk) || end <= SECTOR_BYTES {
+        return Vec::new();
+    }
+    let rotten = disk.rotten_bytes().find(|(rotten, _)| **rotten == file);
+    let copies = [0..SECTOR_BYTES, end - SECTOR_BYTES..end].into_iter();
+    let copies = copies.filter(|bytes| rotten.is_none_or(|(_, byte)| bytes.contains(&byte)));
+    copies.map(|bytes| Exposed { file: file.clone(), bytes }).collect()
 }
 
 /// The batches of the log that may turn out to have been written elsewhere: those that an intact

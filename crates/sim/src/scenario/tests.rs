@@ -33,7 +33,7 @@ fn an_error_names_file_line_column_and_remedy() {
             "dir/x.toml:2:9: unknown field 'crsh'; did you mean 'crash'? (known here: crash, \
              power_loss, pause, partition, one_way, slow_link, noise, clock_jump, clock_drift, \
              slow_disk, write_error, sync_error, disk_full, bit_rot, misdirected_write, \
-             misdirected_read, intercept)",
+             misdirected_read, intercept, failed_read, bad_sector)",
         ),
         (
             "about = ''\n[phases]\nfault_time = '8x'",

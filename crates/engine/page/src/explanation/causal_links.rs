@@ -234,7 +234,9 @@ impl<'a> CausalLinks<'a> {
             let fault = match &event.kind {
                 Kind::Crash => latest(&["crash"], &[node]),
                 Kind::PowerLoss => latest(&["power_loss"], &[node]),
-                Kind::Damage { .. } => latest(&["bit_rot", "misdirected_write"], &[node]),
+                Kind::Damage { .. } => {
+                    latest(&["bit_rot", "bad_sector", "misdirected_write"], &[node])
+                }
                 Kind::Run => event
                     .disk
                     .iter()

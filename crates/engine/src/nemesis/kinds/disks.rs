@@ -264,3 +264,72 @@ impl Kind for MisdirectedRead {
         mix.push(at, Fault::MisdirectedRead { node, files });
     }
 }
+
+/// `[faults.failed_read]` and `[faults.bad_sector]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct UnreadableSpec {
+    /// How many of these faults a run has.
+    ///
+    /// Default: `"1..3"`.
+    #[serde(default = "few")]
+    pub count: Within<u32>,
+    /// The kinds of files that may be hit: `log`, `store` or `snapshot`.
+    ///
+    /// Default: `["log", "store", "snapshot"]`.
+    #[serde(default = "usual_files")]
+    pub files: Choices<FileKind>,
+}
+
+impl UnreadableSpec {
+    fn check(&self, field: &'static str) -> Result<(), Misfit> {
+        if self.files.all().iter().any(|it| matches!(it, FileKind::LogEnd | FileKind::LogSeal)) {
+            return misfit(
+                field,
+                "only rot can target the end of a log alone",
+                "name all of it: log",
+            );
+        }
+        Ok(())
+    }
+}
+
+pub(super) struct FailedRead;
+
+impl Kind for FailedRead {
+    type Table = UnreadableSpec;
+    const MAY_WAIT: bool = true;
+
+    fn check(table: &UnreadableSpec) -> Result<(), Misfit> {
+        table.check("faults.failed_read.files")
+    }
+
+    fn draw(table: &UnreadableSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+        let (node, files) = (mix.any_member(stream), *table.files.draw(stream));
+        // A running member reads its log and its snapshots only to scrub them.
+        let (node, at) =
+            mix.downtime(stream).filter(|_| stream.chance(500_000)).unwrap_or((node, at));
+        mix.push(at, Fault::FailedRead { node, files });
+    }
+}
+
+pub(super) struct BadSector;
+
+impl Kind for BadSector {
+    type Table = UnreadableSpec;
+    const MAY_WAIT: bool = false;
+
+    fn check(table: &UnreadableSpec) -> Result<(), Misfit> {
+        table.check("faults.bad_sector.files")
+    }
+
+    fn draw(table: &UnreadableSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+        let (node, files) = (mix.any_member(stream), *table.files.draw(stream));
+        // A running member would mostly replace the file before a start meets it.
+        let (node, at) =
+            mix.downtime(stream).filter(|_| stream.chance(500_000)).unwrap_or((node, at));
+        mix.push(at, Fault::BadSector { node, files });
+    }
+}

@@ -188,6 +188,10 @@ kinds! {
     misdirected_read: disks::{MisdirectedRead, MisdirectedSpec};
     /// Drops or delays the messages of one kind.
     intercept: network::{Intercept, InterceptSpec};
+    /// Fails the next read of the log, the store or a snapshot. The file stays intact.
+    failed_read: disks::{FailedRead, UnreadableSpec};
+    /// Makes a sector of a durable file unreadable, until all of it is written again.
+    bad_sector: disks::{BadSector, UnreadableSpec};
 }
 
 impl FaultKind {

@@ -481,18 +481,23 @@ impl<M: Clone> WorldState<M> {
         }
     }
 
-    /// Arms the waiting misdirected reads: the process is about to read from its disk.
-    pub(crate) fn arm_misdirected_reads(&mut self, node: NodeId) {
+    /// Arms the waiting faults of reads: the process is about to read from its disk.
+    pub(crate) fn arm_reads(&mut self, node: NodeId) {
         if let Some(disk) = &mut self.processes[node.index()].disk {
-            disk.arm_misdirected_reads();
+            disk.arm_reads();
         }
     }
 
     /// Counts the disk faults that took effect since the last call.
     pub(crate) fn count_disk_effects(&mut self, node: NodeId) {
         let Some(disk) = &mut self.processes[node.index()].disk else { return };
-        disk.disarm_misdirected_reads();
+        disk.disarm_reads();
         let struck = disk.contents_mut().take_struck();
+        for _ in 0..disk.contents_mut().take_failed_reads() {
+            self.count_first_effect(
+                |fault| matches!(fault, Fault::FailedRead { node: n, .. } if *n == node),
+            );
+        }
         if struck == FaultCounts::default() {
             return;
         }

@@ -186,6 +186,21 @@ pub enum Fault {
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
+    /// The next read of files of a kind fails (`EIO`), once.
+    FailedRead {
+        /// The node whose read it is.
+        node: NodeId,
+        /// The kind of files that the process reads.
+        files: FileKind,
+    },
+    /// A sector of durable data fails every read until all of it is written again. It happens only
+    /// where the [system](crate::System::exposed) says that nothing is lost for good.
+    BadSector {
+        /// The node whose disk it is.
+        node: NodeId,
+        /// The kind of files that have the sector.
+        files: FileKind,
+    },
 }
 
 /// The purpose of files on a disk. The system says where they are.
@@ -338,6 +353,8 @@ impl Fault {
             Fault::BitRot { .. } => Count::BitRot,
             Fault::MisdirectedWrite { .. } => Count::MisdirectedWrite,
             Fault::MisdirectedRead { .. } => Count::MisdirectedRead,
+            Fault::FailedRead { .. } => Count::FailedRead,
+            Fault::BadSector { .. } => Count::BadSector,
             Fault::SlowDisk { .. } => Count::SlowDisk,
             Fault::Intercept { .. } => Count::Intercept,
         }
@@ -366,7 +383,9 @@ impl Fault {
             | Fault::SyncError { .. }
             | Fault::BitRot { .. }
             | Fault::MisdirectedWrite { .. }
-            | Fault::MisdirectedRead { .. } => None,
+            | Fault::MisdirectedRead { .. }
+            | Fault::FailedRead { .. }
+            | Fault::BadSector { .. } => None,
         }
     }
 
@@ -379,6 +398,8 @@ impl Fault {
             | Fault::BitRot { node, .. }
             | Fault::MisdirectedWrite { node, .. }
             | Fault::MisdirectedRead { node, .. }
+            | Fault::FailedRead { node, .. }
+            | Fault::BadSector { node, .. }
             | Fault::SlowDisk { node, .. } => Some(*node),
             _ => None,
         }
@@ -386,7 +407,10 @@ impl Fault {
 
     /// Whether the fault destroys durable data, which other members then have to restore.
     pub fn destroys(&self) -> bool {
-        matches!(self, Fault::BitRot { .. } | Fault::MisdirectedWrite { .. })
+        matches!(
+            self,
+            Fault::BitRot { .. } | Fault::BadSector { .. } | Fault::MisdirectedWrite { .. }
+        )
     }
 
     /// Whether the fault can strike a cluster at rest: at once, and without waiting for a write.
@@ -396,6 +420,7 @@ impl Fault {
             Fault::Crash { .. }
                 | Fault::PowerLoss { .. }
                 | Fault::BitRot { .. }
+                | Fault::BadSector { .. }
                 | Fault::MisdirectedRead { .. }
         )
     }
@@ -446,6 +471,8 @@ impl Fault {
             | Fault::BitRot { node, .. }
             | Fault::MisdirectedWrite { node, .. }
             | Fault::MisdirectedRead { node, .. }
+            | Fault::FailedRead { node, .. }
+            | Fault::BadSector { node, .. }
             | Fault::SlowDisk { node, .. } => vec![node],
             Fault::PowerLoss { nodes, .. } => nodes.iter_mut().collect(),
             Fault::Partition { groups, .. } => groups.iter_mut().flatten().collect(),
@@ -509,6 +536,12 @@ impl Fault {
             Fault::MisdirectedRead { node, files } => {
                 format!("misdirect a read of the {files} of {node}", node = name(*node))
             }
+            Fault::FailedRead { node, files } => {
+                format!("fail a read of the {files} of {node}", node = name(*node))
+            }
+            Fault::BadSector { node, files } => {
+                format!("make a sector in the {files} of {node} unreadable", node = name(*node))
+            }
             Fault::SlowDisk { node, factor, .. } => {
                 format!("slow the disk of {node} {factor} times", node = name(*node))
             }
@@ -557,6 +590,8 @@ impl Fault {
             | Fault::MisdirectedWrite {
                 into: Some(FileKind::LogEnd | FileKind::LogSeal), ..
             }
+            | Fault::FailedRead { files: FileKind::LogEnd | FileKind::LogSeal, .. }
+            | Fault::BadSector { files: FileKind::LogEnd | FileKind::LogSeal, .. }
             | Fault::MisdirectedRead { files: FileKind::LogEnd | FileKind::LogSeal, .. } => {
                 Some("only rot can target the end of a log alone; name all of it: log")
             }

@@ -51,7 +51,7 @@ pub fn disk_changes(from: &MemDisk, to: &MemDisk) -> Vec<DiskOperation> {
         }
         let [old, new] = [&from, &to].map(|disk| {
             let end = disk.data_end(file).unwrap_or(0);
-            disk.read(file, 0, end as usize).unwrap_or_default()
+            disk.peek(file, 0, end as usize)
         });
         // Behind its data a file holds zeros.
         let differs = |at: &usize| old.get(*at).unwrap_or(&0) != new.get(*at).unwrap_or(&0);

@@ -196,6 +196,8 @@ impl<S: System> World<S> {
             | Fault::BitRot { .. }
             | Fault::Intercept { .. }
             | Fault::MisdirectedWrite { .. }
+            | Fault::FailedRead { .. }
+            | Fault::BadSector { .. }
             | Fault::MisdirectedRead { .. } => unreachable!("{} is not additive", fault.kind()),
         }
     }
@@ -215,7 +217,18 @@ impl<S: System> World<S> {
                 Some(dir) => self.state.disk(node).misdirect_read(dir),
                 None => self.state.deactivate(index),
             },
-            Fault::BitRot { files, bits, .. } => return self.rot(index, node, *files, *bits),
+            Fault::FailedRead { files, .. } => match self.system.directory(node, *files) {
+                Some(dir) => self.state.disk(node).fail_read(dir),
+                None => self.state.deactivate(index),
+            },
+            Fault::BitRot { files, .. } | Fault::BadSector { files, .. } => {
+                let has_struck = self.decay(node, *files, fault);
+                if has_struck {
+                    self.state.count_effect(index);
+                }
+                self.state.deactivate(index);
+                return if has_struck { self.damaged(node, *files) } else { Ok(()) };
+            }
             Fault::MisdirectedWrite { files, into, .. } => {
                 return self.misdirect_past_write(index, node, *files, into.unwrap_or(*files));
             }
@@ -224,24 +237,13 @@ impl<S: System> World<S> {
         Ok(())
     }
 
-    /// Flips bits where the system allows it.
-    fn rot(
-        &mut self,
-        index: u32,
-        node: NodeId,
-        files: FileKind,
-        bits: u32,
-    ) -> Result<(), Stop<S::Violation>> {
-        let Some(exposed) = self.exposed(node, files) else {
-            self.state.deactivate(index);
-            return Ok(());
-        };
-        let changed = self.damage(node, |disk| disk.rot(&exposed, bits));
-        if changed > 0 {
-            self.state.count_effect(index);
-        }
-        self.state.deactivate(index);
-        if changed > 0 { self.damaged(node, files) } else { Ok(()) }
+    /// Flips bits or spoils a sector, where the system allows it. Returns whether anything changed.
+    pub(super) fn decay(&mut self, node: NodeId, files: FileKind, fault: &Fault) -> bool {
+        let Some(exposed) = self.exposed(node, files) else { return false };
+        self.damage(node, |disk| match fault {
+            Fault::BitRot { bits, .. } => disk.rot(&exposed, *bits) > 0,
+            _ => disk.spoil_sector(&exposed),
+        })
     }
 
     /// Moves an earlier write elsewhere, if the system [offers](System::past_writes) those.

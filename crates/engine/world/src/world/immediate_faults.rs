@@ -1,10 +1,11 @@
 //! Applies faults at once, even to healed nodes, for callers that test a world after its scheduled
 //! faults.
 
+use quorate_vfs::MemDisk;
+
 use super::{Stop, World};
 use crate::environment::QueuedEvent;
 use crate::fault::{Fault, ScheduledFault};
-use crate::fault_and_event_counters::Count;
 use crate::fault_log::Origin;
 use crate::ids::NodeId;
 use crate::step_and_cause::Cause;
@@ -32,6 +33,16 @@ impl<S: System> World<S> {
             self.state.processes[node.index()].kept_down = false;
             self.wake_now(*node);
         }
+    }
+
+    /// Gives the disk of a node that is [kept down](World::keep_down) other contents.
+    ///
+    /// # Panics
+    /// When the node runs, or has no disk.
+    #[doc(hidden)]
+    pub fn swap_disk(&mut self, node: NodeId, contents: MemDisk) {
+        assert!(!self.state.processes[node.index()].running, "{node} is using its disk");
+        self.damage(node, |disk| *disk.contents_mut() = contents);
     }
 
     /// Lets a node's disk complete no batch until it is [resumed](World::resume_disk). Reads go on.
@@ -107,12 +118,11 @@ impl<S: System> World<S> {
                     self.record_step(*node, Cause::PowerLoss)?;
                 }
             }
-            Fault::BitRot { node, files, bits } => {
-                let Some(exposed) = self.exposed(*node, *files) else { return Ok(false) };
-                let changed = self.damage(*node, |disk| disk.rot(&exposed, *bits)) > 0;
+            Fault::BitRot { node, files, .. } | Fault::BadSector { node, files } => {
+                let changed = self.decay(*node, *files, fault);
                 if changed {
                     self.note_strike(fault);
-                    self.state.counters.one(Count::BitRot);
+                    self.state.counters.one(fault.count());
                     self.damaged(*node, *files)?;
                 }
                 return Ok(changed);

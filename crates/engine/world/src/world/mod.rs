@@ -385,7 +385,7 @@ impl<S: System> World<S> {
             self.state.counters.one(Count::Restart);
         }
         let step = self.begin_step(node, Cause::Boot { incarnation }, 0)?;
-        self.state.arm_misdirected_reads(node);
+        self.state.arm_reads(node);
         let boot = |state: &mut WorldState<_>| self.system.boot(&mut Io::new(state, node, true));
         let booted = self.state.change_disk(node, None, boot);
         self.state.count_disk_effects(node);
@@ -492,7 +492,7 @@ impl<S: System> World<S> {
         // A waiting fault may strike one of the process's reads.
         let may_misread = !self.state.without_effect.is_empty();
         if may_misread {
-            self.state.arm_misdirected_reads(step.node);
+            self.state.arm_reads(step.node);
         }
         self.system.handle(process, input, &mut Io::new(&mut self.state, step.node, false));
         if may_misread {

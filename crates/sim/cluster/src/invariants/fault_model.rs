@@ -5,7 +5,7 @@
 //! in every state: damage to durable data, the replacement of a disk, and members that stay down.
 //! [`exposed`](quorate_oracle::disk_layout::exposed) finds the bytes of a file that may rot.
 //!
-//! A member counts as damaged until it has read the damaged bytes, has caught up, and is out of
+//! A member counts as damaged until its disk has no rotten byte in use, and no mark of
 //! doubt. A cluster is sure to recover while the other members are a quorum. At rest all logs but
 //! one may be damaged: a member in doubt can then tell that the intact log has what it lost. While
 //! logs grow it often cannot, since it may have committed an entry with another damaged member.
@@ -105,7 +105,7 @@ impl ShadowCluster {
             !it.running
                 && is_settled(it)
                 && !damage.in_last_seal
-                && !damage.needs_scrub
+                && !damage.in_store
                 && !it.abstains()
         };
         let group = self.groups.get(self.committed_group()).group;

@@ -24,10 +24,8 @@
 //!   RefusalHasCause (`ChangeRefused`). The check may see more time pass than the leader, and cannot
 //!   tell a late report of a loss. The operator has to finish after the faults.
 //! - A read fails for damage, for comparisons of stores, which skip it; RepairsAlone. The simulator
-//!   does not map damaged bytes to records. RotRepaired goes by the bits that the disk flipped.
-//! - Scrubs completed, known damage, having caught up, for the fault model, RotRepaired,
-//!   StopsForItsDisk. The end of a repair has no output. No rot may remain at rest.
-//! - Snapshots' manifests; the log's seals, read by `wal`, for RotRepaired, StartsAgain,
+//!   does not map damaged bytes to records. Liveness waits until no byte is rotten.
+//! - Snapshots' manifests; the log's seals, read by `wal`, for Liveness, StartsAgain,
 //!   AcknowledgedIsDurable, the choice of bytes that rot. The log's drill checks that reader, and
 //!   `log_rot` bounds refusals and losses without it.
 //!   Recovered entries are compared with the simulator's copy of the log.
@@ -249,7 +247,9 @@ impl Invariants {
             }
             _ => {}
         }
-        self.shadow.note_repairs(member, node, disk)?;
+        if matches!(step.cause, Cause::Boot { .. } | Cause::Disk { .. }) {
+            self.shadow.note_repairs(member, disk);
+        }
         let change = &self.shadow.update(step, node)?;
         self.all.get_mut().check(change, &self.shadow)?;
         self.all.borrow_mut().inspect(&MemberStep { change, node, disk }, &self.context(seen))?;

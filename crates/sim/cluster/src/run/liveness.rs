@@ -9,23 +9,21 @@
 //! begun earlier, at an [aimed ending](super::aimed_ending).
 //!
 //! A *prober* is a client that asks only one member, until it gets an answer. Each member has one.
-//! A short run ends as soon as the cluster has recovered.
+//! A short run ends as soon as the cluster has recovered, and [its rot is gone](rot_repair).
 
 use quorate_engine::{Nanos, NodeId, World};
 use quorate_member::Member;
-use quorate_mvcc::{Revision, SegmentId};
-use quorate_oracle::disk_layout::rot_to_repair;
+use quorate_mvcc::Revision;
 use quorate_oracle::symptom::Symptom;
 use quorate_raft::LogIndex;
-use quorate_vfs::DiskPath;
 use serde_json::json;
 
 use super::deadline::{Deadline, POLL_INTERVAL};
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
 use super::lasting_faults::{AimedEnding, Outsiders};
-use super::member_progress::{leader, missing_at_members, running};
-use super::{PhaseResult, Stopped, hung_disk, quiet_phases};
+use super::member_progress::{leader, missing_at_members};
+use super::{PhaseResult, Stopped, hung_disk, quiet_phases, rot_repair};
 use crate::check_exceptions::Exception;
 use crate::nodes::ClusterNode;
 use crate::run_phase::Phase;
@@ -96,7 +94,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     if !world.system().refusals.is_empty() {
         world.mark(Exception::RefusingMemberStaysDown.mark());
     }
-    Ok(missing)
+    if missing.is_some() { Ok(missing) } else { rot_repair::wait(world) }
 }
 
 /// Heals all but the members that may be absent, and returns those that will be half connected.
@@ -167,40 +165,8 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Phase
             applied = leader(world).map(Member::applied);
             deadline.extend(Exception::FollowerBehind, world.now() + MAX_FOLLOWER_LAG);
         }
-        missing_at_members(world, applied).or_else(|| rot_about_to_go(world))
+        missing_at_members(world, applied)
     })
-}
-
-/// Names rot that a member has dealt with, and that RotRepaired would report if the run ended now.
-/// The repair may still be on its way to the disk. A record that was given up goes with the next
-/// merge. And a segment that a repaired store no longer uses stays until two new snapshots have
-/// released it.
-fn rot_about_to_go(world: &World<Cluster>) -> Option<Symptom> {
-    let group = leader(world)?.view().configuration;
-    running(world).find_map(|(node, member)| {
-        let is_damaged = world.system().shadow().members[node.index()].damage.is_some();
-        if is_damaged || !group.contains(member.view().id) {
-            return None;
-        }
-        rot_to_repair(member, world.view().disk(node)?).find_map(|(file, byte)| {
-            let (case, fate) = pending_removal(member, file)?;
-            let text = format!("byte {byte} of {file} has rotted at {node}, which {fate}");
-            Some(Symptom::new(case, text).about(&[&node, &file]))
-        })
-    })
-}
-
-/// How the rot in a file may be about to go: a name for the case, and its description.
-fn pending_removal(member: &Member, file: &DiskPath) -> Option<(&'static str, &'static str)> {
-    if member.is_writing() {
-        return Some(("repair-unwritten", "has not written its repair"));
-    }
-    let segment = SegmentId::of_file(file.name())?;
-    if member.store().awaits_rewrite(segment) {
-        return Some(("given-up-unmerged", "has given the record up, and not merged the file"));
-    }
-    let is_replaced = member.store().segments().iter().all(|own| own.id != segment);
-    is_replaced.then_some(("replaced-file-kept", "has replaced the file, and still keeps it"))
 }
 
 fn missing_at_lockers(world: &World<Cluster>) -> Option<Symptom> {

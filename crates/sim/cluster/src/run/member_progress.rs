@@ -7,7 +7,7 @@ use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 
 use super::engine_adapter::Cluster;
 use crate::nodes::member_settings::attributes;
-use crate::nodes::{ClusterNode, to_node};
+use crate::nodes::{ClusterNode, to_node, to_raft_id};
 
 /// The running members, also those outside the group.
 pub(super) fn running(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
@@ -18,6 +18,16 @@ pub(super) fn running(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &
 pub(super) fn leader(world: &World<Cluster>) -> Option<&Member> {
     let leaders = running(world).map(|it| it.1).filter(|it| it.view().role == Role::Leader);
     leaders.max_by_key(|member| member.view().term)
+}
+
+/// Whether a node is in the leader's configuration.
+pub(super) fn belongs(world: &World<Cluster>, node: NodeId) -> bool {
+    leader(world).is_some_and(|leader| leader.view().configuration.contains(to_raft_id(node)))
+}
+
+/// The running members that belong to the cluster.
+pub(super) fn members(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
+    running(world).filter(|(node, _)| belongs(world, *node))
 }
 
 /// Describes why the members have not recovered, if so. The operator must be done. Each member that

@@ -22,6 +22,7 @@ mod member_progress;
 mod outsiders;
 mod quiet_phases;
 mod removed_members;
+mod rot_repair;
 mod state_at_step;
 mod steering;
 mod voided_read_lease;

@@ -7,31 +7,23 @@
 //!
 //! In some runs members then crash or rot once more, and the cluster has to come to rest again.
 
-use std::collections::BTreeMap;
-
 use quorate_engine::{Nanos, NodeId, World};
 use quorate_member::Member;
 use quorate_mvcc::{LeaseId, Revision};
-use quorate_oracle::disk_layout::rot_to_repair;
 use quorate_oracle::symptom::Symptom;
 
 use super::PhaseResult;
 use super::deadline::{Deadline, Progress};
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
-use super::member_progress::{leader, missing_at_members, running};
-use crate::check_exceptions::Exception;
+use super::member_progress::{belongs, leader, members, missing_at_members};
+use super::rot_repair::{self, Scrubs};
 use crate::invariants::ClusterEvent;
 use crate::invariants::store::frees_space;
 use crate::nodes::{ClusterNode, MemberNode, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{Action, LeaseAction, Schedule};
 
-/// The time in which a member scrubs one of its store's files twice.
-const SCRUB_TIME_PER_FILE: Nanos = Nanos::from_secs(1);
-/// The factor by which an unfinished scrub may exceed that time. Each snapshot ends a block of a
-/// keys file, and a step of the scrubber may read only one block.
-const MAX_SCRUB_FACTOR: u64 = 4;
 /// The seconds by which a lease's checkpoint may exceed its remaining TTL. Leaders checkpoint more
 /// than once a second, in whole seconds.
 const MAX_CHECKPOINT_LAG: u64 = 3;
@@ -81,25 +73,19 @@ fn wait_until_at_rest(
     let leases = longest_lease(schedule, within) * 2;
     // A leader compacts once a retention period, and may just have done so.
     let history = schedule.cluster.retention.unwrap_or(Nanos::ZERO) * 3;
-    let scrub = scrub_time(world, schedule);
+    let scrub = rot_repair::scrub_time(world);
     let deadline = Deadline::new(world, within, leases + alarms + history + scrub);
-    let scrubs_until = deadline.end() + scrub * MAX_SCRUB_FACTOR;
-    let rounds = BTreeMap::from_iter(running(world).map(|(node, it)| (node, it.health().scrubs)));
+    let scrubs = Scrubs::new(world, &deadline);
     let (mut log, mut slow) = (Progress::default(), SlowClients::default());
     let missing = deadline.wait(world, |world, deadline| {
         let (now, work) = (world.now(), pending_work(world, newest, within));
-        // The scrub that was running at the phase's start may already have passed the rot.
-        let is_searching = |(node, member): (NodeId, &Member)| {
-            member.health().scrubs < rounds.get(&node).unwrap_or(&0) + 2
-                && unrepaired_rot(world, node, member).is_some()
-        };
-        if work.is_none() && now < scrubs_until && members(world).any(is_searching) {
-            deadline.extend(Exception::SlowScrub, now + within);
+        if work.is_none() {
+            scrubs.wait_for_round(world, deadline);
         }
         slow.wait_for_hash(world, deadline);
         slow.wait_for_watchers(world, Revision(i64::MAX), deadline);
         let missing = work
-            .or_else(|| members(world).find_map(|(node, state)| unrepaired_rot(world, node, state)))
+            .or_else(|| rot_repair::unrepaired(world))
             .or_else(|| old_history(world, schedule))
             .or_else(|| {
                 let last = leader(world)?.view().log.last_index();
@@ -152,23 +138,6 @@ fn longest_lease(schedule: &Schedule, within: Nanos) -> Nanos {
     let longest = seconds.filter(|seconds| is_awaited(*seconds, within)).max().unwrap_or(0);
     let drift = u64::from(schedule.drift_bound().unwrap_or(0));
     Nanos::from_millis(longest * 1_000 * (1_000_000 + drift) / (1_000_000 - drift))
-}
-
-/// How long members may take to scrub their stores.
-fn scrub_time(world: &World<Cluster>, schedule: &Schedule) -> Nanos {
-    let segments = running(world).map(|(_, member)| member.store().segments().len() as u64);
-    let is_looked_for = schedule.damages_disks();
-    SCRUB_TIME_PER_FILE * segments.max().filter(|_| is_looked_for).unwrap_or(0)
-}
-
-/// Whether a node is in the leader's configuration.
-fn belongs(world: &World<Cluster>, node: NodeId) -> bool {
-    leader(world).is_some_and(|leader| leader.view().configuration.contains(to_raft_id(node)))
-}
-
-/// The running members that belong to the cluster.
-fn members(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
-    running(world).filter(|(node, _)| belongs(world, *node))
 }
 
 /// Names work that the cluster has not finished, if there is any.
@@ -288,22 +257,4 @@ fn leaked_space(world: &World<Cluster>, schedule: &Schedule) -> Option<Symptom> 
         let kept = frees_space::leaked_space(member, world.view().disk(node)?, wal_segment_bytes)?;
         Some(kept.within("leak", |text| format!("{node} keeps {text}")).about(&[&node]))
     })
-}
-
-/// Names a byte that has rotted on a member's disk and is not repaired.
-fn unrepaired_rot(world: &World<Cluster>, node: NodeId, member: &Member) -> Option<Symptom> {
-    let disk = world.view().disk(node)?;
-    let (file, byte) = rot_to_repair(member, disk).next()?;
-    let known = member.damage().next().map(ToString::to_string);
-    let case = if known.is_some() { "rot-unrepaired" } else { "rot-unnoticed" };
-    let known = known.unwrap_or_else(|| format!("none in {} rounds", member.health().scrubs));
-    Some(
-        Symptom::new(
-            case,
-            format!(
-                "byte {byte} of {file} has rotted at {node}, which knows of this damage: {known}"
-            ),
-        )
-        .about(&[&node, &file]),
-    )
 }

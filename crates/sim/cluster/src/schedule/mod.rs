@@ -256,7 +256,7 @@ impl Schedule {
             if !fault.strikes_at_rest() {
                 return Err(format!(
                     "phases.at_rest: '{fault}' cannot be injected into a cluster at rest: crash, \
-                     power_loss, bit_rot and misdirected_read can"
+                     power_loss, bit_rot, bad_sector and misdirected_read can"
                 ));
             }
             let planned = ScheduledFault { at: WorldTime::ZERO, on: None, fault: fault.clone() };
@@ -303,7 +303,7 @@ impl Schedule {
     pub(crate) fn damages_disks(&self) -> bool {
         let planned = self.faults.iter().map(|scheduled| &scheduled.fault);
         let damages = |fault: &Fault| match fault {
-            Fault::MisdirectedRead { .. } => true,
+            Fault::MisdirectedRead { .. } | Fault::FailedRead { .. } => true,
             fault => fault.destroys(),
         };
         planned.chain(&self.phases.at_rest).any(damages)

@@ -12,8 +12,8 @@ use super::toml_tables::{ClientsTable, ClusterFile, NodesTable};
 use crate::cluster::{Checked, Group, NodeOverride, require};
 
 /// The engine's kinds of faults that need to know a program's files or messages.
-const UNSUPPORTED_FAULTS: [&str; 4] =
-    ["bit_rot", "misdirected_write", "misdirected_read", "intercept"];
+const UNSUPPORTED_FAULTS: [&str; 6] =
+    ["bit_rot", "misdirected_write", "misdirected_read", "intercept", "failed_read", "bad_sector"];
 
 impl ClusterFile {
     /// The fields at the top and then those of the two large tables, each with its path after a dot.

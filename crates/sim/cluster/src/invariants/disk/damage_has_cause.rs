@@ -3,15 +3,15 @@
 //! A member repairs what it takes for damaged. So one that writes wrong bytes, or misjudges sound
 //! ones, would hide its own mistake, and send its operator looking for a broken disk.
 
-use quorate_engine::{Fault, FileKind};
+use quorate_engine::FileKind;
 use quorate_member::{Health, Recovery, Timer};
 pub(crate) use quorate_oracle::damage_counts::NAME;
 use quorate_oracle::damage_counts::check_counts;
 use quorate_oracle::disk_layout::directory;
 
+use crate::check_exceptions::Exception;
 use crate::invariants::shadow_logs::ShadowMember;
 use crate::invariants::{Checked, ClusterEvent, Context, Invariant, MemberStep, ensure};
-use crate::schedule::Schedule;
 
 pub(crate) const STATEMENT: &str = "a member reports damage only to files that a fault has \
     struck, and counts no more repairs than damage";
@@ -62,8 +62,9 @@ fn reported_at_start(report: &Recovery) -> [Report; 4] {
 fn check_reports(run: &Context<'_>, reports: &[Report]) -> Checked {
     let member = run.member();
     reports.iter().filter(|(is_reported, ..)| *is_reported).try_for_each(|(_, files, case)| {
-        let has_cause =
-            was_struck(&run.shadow.members[member], *files) || may_misread(run.schedule, *files);
+        let was_misread = || run.cluster.disk(run.step.node).has_misread(directory(*files));
+        let has_cause = was_struck(&run.shadow.members[member], *files)
+            || run.shadow.exceptions.allow(Exception::MisreadTakenForDamage, was_misread());
         ensure(has_cause, NAME, case, &[&member], || {
             format!("n{member} reports '{case}', though no fault has damaged its {files}")
         })
@@ -77,14 +78,6 @@ fn was_struck(replica: &ShadowMember, files: FileKind) -> bool {
         FileKind::Snapshot => replica.had_damaged_snapshots,
         FileKind::Log | FileKind::LogEnd | FileKind::LogSeal => replica.had_damaged_log,
     }
-}
-
-/// Whether the schedule misdirects a read of such files. No step shows when and where that happens.
-pub(super) fn may_misread(schedule: &Schedule, kind: FileKind) -> bool {
-    let planned = schedule.faults.iter().map(|scheduled| &scheduled.fault);
-    planned.chain(&schedule.phases.at_rest).any(|fault| {
-        matches!(fault, Fault::MisdirectedRead { files, .. } if directory(*files) == directory(kind))
-    })
 }
 
 #[cfg(test)]

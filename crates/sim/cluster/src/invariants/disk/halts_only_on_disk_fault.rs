@@ -29,8 +29,7 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         HaltReason::Diverged { .. } => false,
         _ => {
             // A running member can write its log and its snapshots' files anew.
-            let replica = &shadow.members[member];
-            let is_in_store = replica.damage.is_some() && replica.had_damaged_store;
+            let is_in_store = shadow.members[member].damage.is_some_and(|it| it.in_store);
             shadow.exceptions.allow(Exception::StopsForDamage, is_in_store)
         }
     };

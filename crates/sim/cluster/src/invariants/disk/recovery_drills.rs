@@ -11,7 +11,7 @@ use quorate_member::{Config, Member, Time};
 use quorate_oracle::consensus::{common_prefix, state_machine_safety};
 use quorate_oracle::disk_layout::{directory, exposed, is_set_aside};
 use quorate_oracle::starts_as_previewed;
-use quorate_vfs::{Disk, DiskFailure, DiskPath, MemDisk};
+use quorate_vfs::{Disk, DiskFailure, DiskPath, MemDisk, SECTOR_BYTES};
 
 use super::starts_after_faults;
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
@@ -163,12 +163,31 @@ impl Drill<'_> {
         if files == FileKind::LogSeal && self.varies() {
             return self.shorten(file);
         }
+        if self.varies() && self.spoil_sector(file, bit / 8) {
+            return;
+        }
         self.disk.flip_bit(file, bit);
         if files != FileKind::LogSeal || !self.varies() {
             self.disk.flip_bit(file, bit + 1);
         }
         self.shadow.locate_damage(self.member, &self.disk);
         self.events.push(format!("byte {} of {file} rots", bit / 8));
+    }
+
+    /// Makes a sector unreadable, even the log's last. Spares a file with a sector of zeros: without
+    /// the seals after it, that would have the bytes of a torn write.
+    fn spoil_sector(&mut self, file: &DiskPath, byte: u64) -> bool {
+        let data = self.disk.peek(file, 0, self.disk.durable_end(file) as usize);
+        let used = data.iter().rposition(|byte| *byte != 0).unwrap_or(0);
+        let is_blank = |sector: &[u8]| sector.iter().all(|byte| *byte == 0);
+        if data[..used].chunks_exact(SECTOR_BYTES as usize).any(is_blank)
+            || !self.disk.spoil_sector(file, byte)
+        {
+            return false;
+        }
+        self.shadow.locate_damage(self.member, &self.disk);
+        self.events.push(format!("the sector with byte {byte} of {file} becomes unreadable"));
+        true
     }
 
     /// Takes all of the newest segment away: its content, or its file.

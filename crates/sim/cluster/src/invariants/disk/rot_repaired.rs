@@ -1,34 +1,24 @@
-//! RotRepaired: members find and repair what has rotted on their disks.
+//! RotRepaired: a log that its member has repaired has no rot.
 //!
-//! Reads may meet rot only after the other copies are gone, so members scrub continuously. At the
-//! end of a run no rot may remain at a member that has restarted or scrubbed since, and reports no
-//! damage. The simulated disk remembers the bits that it flipped. A member that reports its log as
-//! repaired must no longer use the damaged file.
+//! The simulated disk knows which bytes have rotted. A start has to leave none in the log, and a
+//! member that has renewed its log must no longer use the damaged file. That all other rot goes in
+//! time is a part of Liveness.
 
-use quorate_oracle::disk_layout::rot_to_repair;
-use quorate_vfs::DiskPath;
+use quorate_engine::FileKind;
+use quorate_oracle::disk_layout::{directory, harmful_rot};
+use quorate_vfs::{DiskPath, MemDisk};
 
-use crate::check_exceptions::Exception;
-use crate::invariants::shadow_logs::ShadowCluster;
-use crate::invariants::shadow_logs::update_checks::{ROT_REPAIRED, refuse_rot};
 use crate::invariants::{Checked, ClusterEvent, Context, Invariant, MemberStep, ensure};
 
-pub(crate) const NAME: &str = ROT_REPAIRED;
-pub(crate) const STATEMENT: &str =
-    "no bit rot remains on a disk that its member has scrubbed since";
+pub(crate) const NAME: &str = "RotRepaired";
+pub(crate) const STATEMENT: &str = "no rot remains in a log that its member has repaired";
 
-/// Checks at the end of a run that no rot is left in any file.
-pub(crate) fn check(
-    shadow: &ShadowCluster,
-    member: usize,
-    left: Option<(&DiskPath, u64)>,
-) -> Checked {
-    // Some repairs need a new snapshot, and so a new entry, which a removed member never gets.
-    let group = shadow.committed.last().map(|slot| shadow.groups.get(slot.group).group);
-    let is_removed = group.is_some_and(|group| !group.contains(member));
-    let is_early = shadow.members[member].damage.is_some() || is_removed;
-    let is_late = || !shadow.exceptions.allow(Exception::RotNotYetRepaired, is_early);
-    refuse_rot(member, left.filter(|_| is_late()))
+pub(crate) fn check_start(member: usize, disk: &MemDisk) -> Checked {
+    let left = harmful_rot(disk).find(|(file, _)| file.is_in(directory(FileKind::Log)));
+    ensure(left.is_none(), NAME, "rot-left", &[&member, &left.map(|(file, _)| file)], || {
+        let (file, byte) = left.expect("one was found");
+        format!("n{member} has started, and byte {byte} of {file} is still rotten")
+    })
 }
 
 /// For each member, how often it has found log damage since its start, and the latest such file.
@@ -46,10 +36,8 @@ impl Invariant for RotRepaired {
     }
 
     fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
-        let ClusterEvent::End = event else { return Ok(()) };
-        run.cluster.members().try_for_each(|(node, member, disk)| {
-            check(run.shadow, node.index(), rot_to_repair(member, disk).next())
-        })
+        let ClusterEvent::Started(_) = event else { return Ok(()) };
+        check_start(run.member(), run.cluster.disk(run.step.node))
     }
 }
 

@@ -7,8 +7,8 @@
 use quorate_engine::FileKind;
 use quorate_member::Request;
 use quorate_mvcc::PutRequest;
+use quorate_oracle::disk_layout::directory;
 
-use super::damage_has_cause::may_misread;
 use crate::check_exceptions::Exception;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
 
@@ -37,8 +37,8 @@ impl Invariant for StepsDoNotWait {
         let Some(path) = waits.for_bytes.as_ref().or(waits.for_metadata.as_ref()) else {
             return Ok(());
         };
-        let may_be_damaged =
-            run.shadow.members[node].was_damaged || may_misread(run.schedule, FileKind::Store);
+        let may_be_damaged = run.shadow.members[node].was_damaged
+            || step.disk.has_misread(directory(FileKind::Store));
         let is_allowed = run
             .shadow
             .exceptions

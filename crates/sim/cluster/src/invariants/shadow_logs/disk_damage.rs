@@ -1,15 +1,17 @@
-//! Tracks damage to each member's disk, until the member has repaired it.
+//! Says whether a member's disk is damaged, by that disk alone.
+//!
+//! The simulated disk knows which of its bytes differ from what was written, or cannot be read. It
+//! is damaged while it has such a byte in a file that is in use, or would have after a loss of power;
+//! and while its log is marked as lacking entries. The member is not asked.
 
 use quorate_engine::FileKind;
-use quorate_oracle::disk_layout::doubtful;
+use quorate_oracle::disk_layout::{doubtful, has_rot, log_is_durable};
 use quorate_raft::LogIndex;
 use quorate_vfs::MemDisk;
 
-use super::{ShadowCluster, ShadowMember, log_rot, update_checks};
-use crate::invariants::Checked;
-use crate::nodes::MemberNode;
+use super::{ShadowCluster, ShadowMember, log_rot};
 
-/// Damage to a member's disk that is not repaired yet.
+/// What has happened to a member's disk since it was last sound.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Damage {
     /// The log was damaged before its last batch since the last start.
@@ -21,17 +23,8 @@ pub(crate) struct Damage {
     pub(crate) spared: Option<LogIndex>,
     /// The entries that name the member's peers may be lost.
     pub(crate) may_hide_peers: bool,
-    /// The member has to start again, since it reads log and snapshots only then.
-    pub(crate) needs_start: bool,
-    /// The scrubber has to pass over the whole store, since a start does not read the store's
-    /// values.
-    pub(crate) needs_scrub: bool,
-    /// The count of scrubs at which that pass is complete.
-    scrubbed_after: Option<u64>,
-    /// The member has detected damage to its store. It forgets that in a crash.
-    is_known: bool,
-    /// How often a peer's store had replaced the member's after its last step.
-    fetched: u64,
+    /// A file of the store has rotten bytes now.
+    pub(crate) in_store: bool,
 }
 
 /// What a run does about damage that leaves no quorum of sound disks.
@@ -44,17 +37,9 @@ pub(crate) enum QuorumDamage {
 }
 
 impl Damage {
-    /// The damage after a restart, which resets the member's count of scrubs.
+    /// The damage after a start, which replaces a damaged log.
     pub(crate) fn after_start(self) -> Damage {
-        let needs_scrub = self.needs_scrub || self.is_known;
-        Damage {
-            in_log: false,
-            in_last_seal: false,
-            needs_start: false,
-            needs_scrub,
-            scrubbed_after: None,
-            ..self
-        }
+        Damage { in_log: false, in_last_seal: false, ..self }
     }
 }
 
@@ -82,12 +67,7 @@ impl ShadowCluster {
         damage.in_log |= files == FileKind::Log;
         damage.in_last_seal |= files == FileKind::LogSeal;
         damage.may_hide_peers |= is_log;
-        match files {
-            FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
-                damage.needs_start = true;
-            }
-            FileKind::Store => (damage.needs_scrub, damage.scrubbed_after) = (true, None),
-        }
+        damage.in_store |= files == FileKind::Store;
     }
 
     /// Notes where the [damage](Self::damage) has struck, before a start sets the files aside.
@@ -105,39 +85,19 @@ impl ShadowCluster {
         }
     }
 
-    /// Clears a member's damage once it is repaired: the member has restarted or scrubbed, has
-    /// caught up, knows of no damage, and does not abstain, now or after a restart.
-    pub(crate) fn note_repairs(
-        &mut self,
-        member: usize,
-        node: &MemberNode,
-        disk: &MemDisk,
-    ) -> Checked {
+    /// Looks at a disk that has changed, and ends its damage if none is left.
+    pub(crate) fn note_repairs(&mut self, member: usize, disk: &MemDisk) {
         let replica = &mut self.members[member];
-        let Some(damage) = &mut replica.damage else { return Ok(()) };
-        // The damage may lie in the files of a snapshot, which no scrub reads before they are the store.
-        let fetched = node.member.health().fetched;
-        let is_replaced = std::mem::replace(&mut damage.fetched, fetched) < fetched;
-        if is_replaced || damage.needs_scrub && node.member.is_receiving_snapshot() {
-            (damage.needs_scrub, damage.scrubbed_after) = (true, None);
-        }
-        if damage.needs_scrub {
-            // The current scrub may already have passed the damaged bytes.
-            let rounds = node.member.health().scrubs;
-            damage.needs_scrub = rounds < *damage.scrubbed_after.get_or_insert(rounds + 2);
-        }
-        damage.is_known = node.member.damage().next().is_some();
-        let met = !damage.needs_start && !damage.needs_scrub;
-        let whole =
-            met && node.member.is_caught_up() && !node.member.view().abstains && !damage.is_known;
-        // Rot in files that a merge has replaced still harms a start, until the next snapshot is
-        // on the disk. A slow or full disk can put that off beyond any number of scrubs.
-        let is_repairing = || node.member.is_writing() && disk.rotten_bytes().next().is_some();
-        if whole && doubtful(disk) == LogIndex::ZERO && !is_repairing() {
+        let Some(damage) = &mut replica.damage else { return };
+        damage.in_store = has_rot(disk, FileKind::Store);
+        let is_sound = !damage.in_store
+            && !has_rot(disk, FileKind::Snapshot)
+            && !has_rot(disk, FileKind::Log)
+            && log_is_durable(disk)
+            && doubtful(disk) == LogIndex::ZERO;
+        if is_sound {
             replica.damage = None;
             replica.lost.clear();
-            update_checks::check_log_repaired(member, disk)?;
         }
-        Ok(())
     }
 }

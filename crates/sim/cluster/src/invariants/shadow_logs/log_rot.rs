@@ -8,7 +8,7 @@ use quorate_engine::FileKind;
 use quorate_oracle::disk_layout::directory;
 use quorate_proto::walpb::Record;
 use quorate_raft::LogIndex;
-use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
+use quorate_vfs::{DiskPath, MemDisk};
 
 /// The size of a frame's length field, and the alignment of frames.
 const WORD: usize = 8;
@@ -31,7 +31,7 @@ fn is_segment(file: &DiskPath) -> bool {
 
 /// The last committed entry by the last seal that ends before a byte, if one does.
 fn committed_before(disk: &MemDisk, file: &DiskPath, byte: u64) -> Option<u64> {
-    let mut rest = disk.read(file, 0, byte as usize).ok()?;
+    let mut rest = disk.peek(file, 0, byte as usize);
     let mut last_seal = None;
     while let Some(field) = rest.first_chunk() {
         let end = WORD + u32::from_le_bytes(*field) as usize;

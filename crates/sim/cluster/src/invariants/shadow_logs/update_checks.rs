@@ -1,15 +1,12 @@
 //! The parts of invariants without which the shadow could not follow a member.
 
-use quorate_engine::{FileKind, NodeId};
+use quorate_engine::NodeId;
 use quorate_oracle::consensus::{Slot, slot_at, snapshot_is_committed};
-use quorate_oracle::disk_layout::{directory, harmful_rot};
 use quorate_raft::{LogIndex, ProtocolView};
-use quorate_vfs::{DiskPath, MemDisk};
 
-use crate::invariants::{Breach, Checked, ensure};
+use crate::invariants::Breach;
 
 pub(crate) const CONFIGURATION_FROM_LOG: &str = "ConfigurationFromLog";
-pub(crate) const ROT_REPAIRED: &str = "RotRepaired";
 
 /// The committed entries that a member has compacted out of its log, or never received.
 pub(crate) fn replaced_entries<'a>(
@@ -39,24 +36,4 @@ pub(crate) fn impossible_change(member: usize, index: LogIndex) -> Breach {
          the entries before it say"
     );
     Breach::new(CONFIGURATION_FROM_LOG, "impossible-change", &[&member, &index], message)
-}
-
-/// Checks the log when a member considers its disk repaired. Repairs of the store may not be
-/// written yet, but the member corrects the log as it reads it.
-pub(crate) fn check_log_repaired(member: usize, disk: &MemDisk) -> Checked {
-    let log = directory(FileKind::Log);
-    refuse_rot(member, harmful_rot(disk).find(|(file, _)| file.is_in(log)))
-}
-
-pub(crate) fn refuse_rot(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {
-    ensure(
-        left.is_none(),
-        ROT_REPAIRED,
-        "rot-left",
-        &[&member, &left.as_ref().map(|(file, _)| file)],
-        || {
-            let (file, byte) = left.expect("one was found");
-            format!("n{member} considers its disk repaired, but byte {byte} of {file} has rotted")
-        },
-    )
 }

@@ -267,7 +267,7 @@ fn a_disk_may_be_damaged_only_if_the_other_members_can_repair_it() {
     three.crash(0);
     three.boot(0, recovered(log(&[1, 1])), true);
     let damage = three.members[0].damage.expect("it has not caught up");
-    assert!(!damage.in_log && !damage.needs_start && !damage.needs_scrub);
+    assert!(!damage.in_log);
     assert!(!three.may_damage(1), "it has only just started");
     three.members[0].damage = None;
     assert!(three.may_damage(1));
@@ -299,24 +299,6 @@ fn a_minority_may_be_damaged_at_once_and_at_rest_all_but_one() {
 }
 
 #[test]
-fn damage_to_a_store_lasts_until_a_scrub_and_damage_to_a_log_until_a_restart() {
-    let mut shadow = shadow(&[&[1], &[1], &[1]]);
-    for files in [FileKind::Store, FileKind::Log] {
-        shadow.damage(0, files);
-    }
-    let needs = |shadow: &ShadowCluster| {
-        let damage = shadow.members[0].damage.expect("it is damaged");
-        (damage.needs_start, damage.needs_scrub)
-    };
-    assert_eq!(needs(&shadow), (true, true));
-    shadow.crash(0);
-    shadow.boot(0, recovered(log(&[1])), true);
-    assert_eq!(needs(&shadow), (false, true));
-    shadow.damage(0, FileKind::Snapshot);
-    assert_eq!(needs(&shadow), (true, true));
-}
-
-#[test]
 fn a_member_that_takes_a_sound_snapshot_for_damaged_is_reported() {
     let mut shadow = shadow(&[&[1], &[1], &[1]]);
     let file = DiskPath::new("member/snap/1").unwrap();
@@ -331,7 +313,7 @@ fn a_member_that_takes_a_sound_snapshot_for_damaged_is_reported() {
 }
 
 #[test]
-fn a_member_that_knows_of_no_damage_has_no_rotten_byte_on_its_disk() {
+fn a_disk_is_damaged_until_its_rotten_bytes_are_durably_gone() {
     let mut disk = MemDisk::new();
     let log = directory(FileKind::Log);
     let member = log.parent_dir().expect("it is below the member's");
@@ -345,14 +327,17 @@ fn a_member_that_knows_of_no_damage_has_no_rotten_byte_on_its_disk() {
     disk.sync(&file).expect("the disk is sound");
     disk.sync_dir(log).expect("the disk is sound");
     let mut shadow = shadow(&[&[1]]);
-    let check = |shadow: &ShadowCluster, disk: &MemDisk| {
-        rot_repaired::check(shadow, 0, disk.rotten_bytes().next())
-    };
-    assert_eq!(check(&shadow, &disk), Ok(()));
+    assert_eq!(rot_repaired::check_start(0, &disk), Ok(()));
     assert!(disk.flip_bit(&file, 81));
-    assert_reports(check(&shadow, &disk), rot_repaired::NAME, "byte 10 of");
-    let checked = crate::invariants::shadow_logs::update_checks::check_log_repaired(0, &disk);
-    assert_reports(checked, rot_repaired::NAME, "byte 10 of");
+    assert_reports(rot_repaired::check_start(0, &disk), rot_repaired::NAME, "byte 10 of");
     shadow.damage(0, FileKind::Log);
-    assert_eq!(check(&shadow, &disk), Ok(()), "the member is repairing it");
+    let mut is_damaged = |disk: &MemDisk| {
+        shadow.note_repairs(0, disk);
+        shadow.members[0].damage.is_some()
+    };
+    assert!(is_damaged(&disk));
+    disk.remove(&file).expect("the disk is sound");
+    assert!(is_damaged(&disk), "a loss of power may bring the file back");
+    disk.sync_dir(log).expect("the disk is sound");
+    assert!(!is_damaged(&disk));
 }

@@ -236,11 +236,12 @@ impl Api {
             if has_leader.wait_for(|has_leader| !*has_leader).await.is_err() {
                 return std::future::pending().await;
             }
-            if timeout(self.leaderless_timeout, has_leader.wait_for(|has_leader| *has_leader))
-                .await
-                .is_err()
-            {
-                return;
+            let found = async { has_leader.wait_for(|has_leader| *has_leader).await.is_ok() };
+            match timeout(self.leaderless_timeout, found).await {
+                Ok(true) => {}
+                // It has ended without a leader, which the first wait would accept at once.
+                Ok(false) => return std::future::pending().await,
+                Err(_) => return,
             }
         }
     }

@@ -77,6 +77,9 @@ def select(paths: list[Path]) -> Selection | None:
     if selection.pages:
         selection.steps.add("manual")
         selection.tests.add("cli::manual")
+    if "quorate-server" in selection.tests:
+        # Its campaign is a test of that crate.
+        selection.steps.add("madsim")
     if selection.tests:
         selection.steps.add("test")
     return selection

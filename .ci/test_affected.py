@@ -16,7 +16,7 @@ def test_a_line_of_raft_reaches_the_store_and_no_test_of_programs() -> None:
     found = selected("crates/store/raft/src/raft.rs")
     assert {"quorate", "quorate-raft", "quorate-server", "cli::serve", "cli::run_programs"} <= found.tests
     assert "xtask" in found.tests
-    assert "sim" in found.steps
+    assert {"sim", "madsim"} <= found.steps
     assert not {"quorate-run", "quorate-wal", "cli::crash"} & found.tests
     assert Path("docs/tutorials/fuzz-the-store.md") in found.pages
     assert Path("docs/tutorials/lost-file.md") not in found.pages
@@ -33,6 +33,7 @@ def test_drills_reach_the_tests_that_use_them_but_not_the_server() -> None:
     found = selected("crates/sim/drills/raft/src/lib.rs")
     assert "quorate-raft" in found.tests
     assert "quorate-server" not in found.tests
+    assert "madsim" not in found.steps
 
 
 def test_a_page_reaches_itself_and_its_readers() -> None:

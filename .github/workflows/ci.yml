@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 jobs:
-  # Together with the job `dist` these are `.ci/run --all`, and a test holds that. The first three are the gate.
+  # Together with the job `dist` these are `.ci/run --all`, and a test holds that. The first four are the gate.
   steps:
     name: ${{ matrix.steps }}
     strategy:
@@ -20,6 +20,7 @@ jobs:
           - { cache: lints, steps: fmt lock-files clippy docs book scripts }
           - { cache: runner, steps: test }
           - { cache: tests, steps: sim repository manual }
+          - { cache: madsim, steps: madsim madsim-lints }
           - { cache: workbench, steps: workbench all-scripts rust-version mac arm }
           - { cache: full-size, steps: full-size }
           - { cache: tests, steps: built-in-engine public-histories kill-nine upgrade packages schemas test-runners crash-checks containers }
@@ -29,6 +30,7 @@ jobs:
           - { cache: canaries, steps: docker }
           - { cache: canaries, steps: fixed-examples etcd-meets-delays }
           - { cache: canaries, steps: programs antithesis postgres pages }
+          - { cache: canaries, steps: real-server }
           - { cache: api, steps: api }
           - { cache: peers, steps: peers }
     uses: ./.github/workflows/steps.yml

@@ -18,6 +18,7 @@ on:
       - crates/store/mvcc/**/src/**
       - crates/store/proto/**/src/**
       - crates/store/raft/**/src/**
+      - crates/store/server/**/src/**
       - crates/store/wal/**/src/**
       - crates/vfs/**/src/**
       - sim-scenarios/*.toml
@@ -36,7 +37,7 @@ jobs:
           - { cache: runner, steps: test }
           - { cache: tests, steps: kill-nine }
           - { cache: full-size, steps: full-size }
-          - { cache: canaries, steps: programs antithesis postgres }
+          - { cache: canaries, steps: programs real-server antithesis postgres }
     uses: ./.github/workflows/steps.yml
     with:
       steps: ${{ matrix.steps }}
@@ -57,3 +58,18 @@ jobs:
         with:
           name: failing schedules
           path: out
+
+  madsim:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+      - run: QUORATE_SEED=random .ci/madsim 2000
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: failing histories of the server
+          path: target/tmp/madsim

@@ -84,7 +84,9 @@ jobs:
           path: |
             target/tmp/fuzz
             target/tmp/kill-nine-*
+            target/tmp/madsim
             target/ci/sim
+            target/ci/real-server
             target/ci/programs
             target/ci/postgres
             target/ci/antithesis/out

@@ -13,7 +13,7 @@ use crate::program::{Build, Program, Quorate};
 use crate::resource_limits::End;
 use crate::results::Results;
 use crate::shard::Shard;
-use crate::{Error, in_parallel, root};
+use crate::{Error, in_parallel, madsim_canaries, root};
 
 /// A campaign has to report a mistake within this number of runs.
 const MAX_RUNS: u64 = 10_000;
@@ -54,6 +54,9 @@ pub(crate) struct Options {
     /// Hunt the canaries in the server's shell, with 'quorate run', in place of those in the core
     #[arg(long, conflicts_with_all = ["quick", "record"])]
     server: bool,
+    /// Hunt with the campaign of .ci/madsim; without names, the canaries of the transport
+    #[arg(long, conflicts_with_all = ["quick", "record", "server", "tie", "campaigns", "jobs", "shard"])]
+    madsim: bool,
     /// Hunt with the tie to the proof alone; without names, the canaries whose header has it
     #[arg(long, conflicts_with_all = ["quick", "record", "server"])]
     tie: bool,
@@ -69,7 +72,13 @@ pub(crate) fn keep_shard(chosen: &mut Vec<Canary>, shard: Shard) {
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let root = root();
     let mut chosen = canary_patch::choose(&canary_patch::load(&root)?, &options.names)?;
-    chosen.retain(|canary| !options.names.is_empty() || canary.is_of_server() == options.server);
+    if options.names.is_empty() {
+        chosen.retain(|canary| canary.is_of_transport() == options.madsim);
+        chosen.retain(|canary| options.madsim || canary.is_of_server() == options.server);
+    }
+    if options.madsim || chosen.iter().any(Canary::is_of_transport) {
+        return madsim_canaries::hunt(&root, &chosen);
+    }
     let results = Results::read(&root, "canaries")?;
     if options.quick {
         chosen.retain(|it| {

@@ -125,9 +125,15 @@ impl Canary {
         Ok(Canary { violations, scenarios, exit_code, ..canary })
     }
 
-    /// Whether its scenarios are cluster files, so that `quorate run` hunts it.
+    /// Whether it needs the real server: in madsim, or with cluster files of `quorate run`.
     pub(crate) fn is_of_server(&self) -> bool {
-        self.scenarios.iter().all(|scenario| scenario.starts_with("examples/run/"))
+        self.is_of_transport()
+            || self.scenarios.iter().all(|scenario| scenario.starts_with("examples/run/"))
+    }
+
+    /// Whether `.ci/madsim` hunts it.
+    pub(crate) fn is_of_transport(&self) -> bool {
+        self.scenarios == ["madsim"]
     }
 
     /// Whether this changes nothing of substance, so that no campaign may report it.

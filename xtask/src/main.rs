@@ -17,6 +17,7 @@ mod ext4;
 mod git;
 mod hunt;
 mod independent;
+mod madsim_canaries;
 mod models;
 mod mutants;
 mod pgo;

@@ -60,8 +60,6 @@ const MESSAGES_OF_SERVICES: &[(&str, &str)] = &[
     (".v3electionpb", "::quorate_proto::v3electionpb"),
     (".v3lockpb", "::quorate_proto::v3lockpb"),
 ];
-/// The packages whose services the server has in madsim's simulation.
-const SIMULATED: &[&str] = &["etcdserverpb", "quoratepb"];
 
 /// The file by which `xtask/tests/repository/generated_protobuf_is_current.rs` checks that the code is up to date,
 /// below the folder of the store's crates.
@@ -85,7 +83,7 @@ fn generate(crates: &Path) -> Result<(), Box<dyn Error>> {
         .out_dir(messages)
         .compile_fds(compile(MESSAGES)?)?;
 
-    let mut services = compile(SERVICES)?;
+    let services = compile(SERVICES)?;
     // The JSON gateway and clients of the reflection service need these descriptions.
     let mut described = services.clone();
     described.file.retain(|file| !matches!(file.package(), "quoratepb" | "raftpb"));
@@ -97,12 +95,7 @@ fn generate(crates: &Path) -> Result<(), Box<dyn Error>> {
     for (proto, rust) in MESSAGES_OF_SERVICES {
         stubs = stubs.extern_path(*proto, *rust);
     }
-    stubs.compile_fds(services.clone())?;
-
-    // The server's build script makes madsim's stubs from these. Its package has no `.proto` files.
-    services.file.retain(|file| SIMULATED.contains(&file.package()));
-    services.file.iter_mut().for_each(|file| file.source_code_info = None);
-    fs::write(crates.join("server/src/stubs/madsim.bin"), services.encode_to_vec())?;
+    stubs.compile_fds(services)?;
     fs::write(crates.join(CHECKSUMS), checksums(crates)?)?;
     Ok(())
 }

@@ -14,7 +14,7 @@ const STORE_FOLDERS: &[&str] = &["store", "sim", "embed", "cli/sim", "cli/launch
 const CORE: &[&str] = &["proto", "raft", "vfs", "wal", "mvcc", "auth", "member"];
 
 /// The crates that use tokio. Any other crate reaches it only through one of these.
-const WITH_TOKIO: &[&str] = &["embed", "record", "server", "tokio"];
+const WITH_TOKIO: &[&str] = &["embed", "madsim-tokio", "record", "server", "tokio"];
 
 /// Crates that bring clocks, randomness, threads or I/O, and so may not be reached from the core.
 const BANNED_IN_CORE: &[&str] = &[

@@ -48,29 +48,42 @@ pub fn run_client(
     status: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(run_client_until(wait_for_finish(), access, workload, process, event, status))
+}
+
+/// Like [`run_client`], in the caller's runtime. The final round begins when `finish` is ready.
+///
+/// # Errors
+/// If a certificate cannot be used.
+pub async fn run_client_until(
+    finish: impl Future<Output = ()> + Send + 'static,
+    access: Access,
+    workload: Workload,
+    process: ClientProcess,
+    event: impl FnMut(EventKind) + Send + 'static,
+    status: impl Fn(&str) + Send + Sync + 'static,
+) -> Result<(), Error> {
     let mut run =
         RunContext::new(workload, Cluster::new(access)?, EventLog::new(event), Box::new(status));
     (run.start, run.first_lease) = (process.start, (i64::from(process.start) << 31) + 1);
     let run = Arc::new(run);
-    runtime.block_on(async {
-        let mut tasks = JoinSet::new();
-        let client = Client::new(&run, process.number);
-        watcher::spawn_all(&client, &mut tasks);
-        if process.number == 0 && !run.workload.without.contains(&Feature::Watches) {
-            Watcher::of_all_keys(&client).spawn(&mut tasks);
-        }
-        if run.mix.has_lease_holders() {
-            tasks.spawn(LeaseHolder::new(&client).run());
-        }
-        let required =
-            if process.quorum_only { RequiredEndpoints::Any } else { RequiredEndpoints::Every };
-        tasks.spawn(Requester::new(&client).run(required));
-        tasks.spawn(async move {
-            wait_for_finish().await;
-            run.is_finishing.send_replace(true);
-        });
-        tasks.join_all().await;
+    let mut tasks = JoinSet::new();
+    let client = Client::new(&run, process.number);
+    watcher::spawn_all(&client, &mut tasks);
+    if process.number == 0 && !run.workload.without.contains(&Feature::Watches) {
+        Watcher::of_all_keys(&client).spawn(&mut tasks);
+    }
+    if run.mix.has_lease_holders() {
+        tasks.spawn(LeaseHolder::new(&client).run());
+    }
+    let required =
+        if process.quorum_only { RequiredEndpoints::Any } else { RequiredEndpoints::Every };
+    tasks.spawn(Requester::new(&client).run(required));
+    tasks.spawn(async move {
+        finish.await;
+        run.is_finishing.send_replace(true);
     });
+    tasks.join_all().await;
     Ok(())
 }
 

@@ -12,6 +12,18 @@
 //! `protobuf_conversion` translates between the history's types and etcd's messages, and
 //! `error_classification` decides whether a failed request may have had an effect.
 
+#![cfg_attr(
+    madsim,
+    allow(
+        clippy::disallowed_methods,
+        clippy::disallowed_types,
+        reason = "madsim's `Instant` is that of the standard library, whose clock it simulates"
+    )
+)]
+
+#[cfg(madsim)]
+extern crate quorate_madsim_tokio as tokio;
+
 mod client_process;
 mod connections;
 mod error;
@@ -34,7 +46,7 @@ mod tls;
 mod watcher;
 mod workload_keys;
 
-pub use client_process::{ClientProcess, run_client};
+pub use client_process::{ClientProcess, run_client, run_client_until};
 pub use error::Error;
 pub use recorder::{Recorder, Recording};
 pub use settings::{Access, Endpoint, Feature, User, Workload};

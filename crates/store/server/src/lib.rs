@@ -37,28 +37,27 @@
 //! | `restore`, `offline_backup` | a data directory from a backup, and the reverse |
 //! | `settings`, `options` | the configuration and its validation |
 //!
-//! With `--cfg madsim`, services, peers and driver run in a simulation of time and network, where
-//! threads are tasks. `simulated/` then replaces `frontend` and `net`. The simulation leaves out
-//! `run_until_signal`, `client`, and the services for locks, elections and health.
+//! With `--cfg madsim`, all of this runs in a simulation of time and network, for `tests/campaign`.
+//! `simulated/` then replaces the listening sockets, the threads and the clock.
 
 #![cfg_attr(
     madsim,
     allow(
-        dead_code,
-        unused_imports,
-        unused_variables,
-        reason = "plain HTTP, real files and TLS are not simulated"
+        clippy::disallowed_methods,
+        clippy::disallowed_types,
+        reason = "madsim's `Instant` is that of the standard library, whose clock it simulates"
     )
 )]
 
+#[cfg(madsim)]
+extern crate quorate_madsim_tokio as tokio;
+
 mod api;
-#[cfg(not(madsim))]
 pub mod client;
 mod credentials;
 mod driver;
 mod error;
 mod fault_injection;
-#[cfg_attr(madsim, path = "simulated/frontend.rs")]
 mod frontend;
 mod ids;
 mod initial_cluster_file;
@@ -69,19 +68,15 @@ mod member_registry;
 mod member_status;
 mod metrics;
 mod mutex;
-#[cfg_attr(madsim, path = "simulated/net.rs")]
 mod net;
 mod offline_backup;
 mod options;
 mod peer;
 mod proto_descriptors;
 mod restore;
-#[cfg(not(madsim))]
 mod run_until_signal;
 mod server;
 mod settings;
-#[cfg(all(test, madsim))]
-mod simulation_tests;
 mod slow_log;
 mod strangers;
 mod systemd;
@@ -100,7 +95,6 @@ pub use peer::JoinError;
 pub use restore::{
     MigrateError, RestoreError, Restored, backup_of_etcd, backup_of_etcd_with_log, restore,
 };
-#[cfg(not(madsim))]
 pub use run_until_signal::{ServeError, serve, serve_with};
 pub use server::{About, Server};
 pub use settings::{CertificateRules, Connections, Settings, TlsProtocol, TlsVersion};

@@ -6,10 +6,8 @@
 pub(crate) mod auth;
 mod backup;
 pub(crate) mod cluster;
-#[cfg(not(madsim))]
 pub(crate) mod concurrency;
 mod error_codes;
-#[cfg(not(madsim))]
 pub(crate) mod health;
 pub(crate) mod kv;
 pub(crate) mod kv_responses;

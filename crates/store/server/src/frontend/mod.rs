@@ -7,8 +7,6 @@
 //! [`peer_threads`]. A client's message that arrives in pieces waits in the [`upload_budget`], and so
 //! do the requests of a stream that [`read_ahead`] has taken for a busy service. A response leaves
 //! as a [`charged_body`].
-//!
-//! With `--cfg madsim`, `simulated/frontend.rs` replaces this module.
 
 mod authority_header;
 mod buffered_socket;
@@ -28,6 +26,7 @@ mod http;
 mod kv_fast_path;
 mod large_range_encoding;
 mod listener;
+#[cfg_attr(madsim, path = "../simulated/listening_socket.rs")]
 mod listening_socket;
 mod message_limits;
 mod peer_threads;

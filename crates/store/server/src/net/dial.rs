@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpSocket, TcpStream, UnixStream, lookup_host};
+use tokio::net::{TcpStream, UnixStream, lookup_host};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tonic::transport::{self, Channel, Endpoint};
@@ -39,7 +39,16 @@ pub(crate) async fn dial(
         let (url, certificates) = (url.clone(), certificates.clone());
         async move { connect(&url, certificates.as_deref()).await.map(TokioIo::new) }
     });
-    endpoint.connect_with_connector(connector).await
+    endpoint.executor(Executor).connect_with_connector(connector).await
+}
+
+/// Starts a connection's tasks with our `tokio`, which is not tonic's in madsim's simulation.
+struct Executor;
+
+impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
+    fn execute(&self, task: F) {
+        tokio::spawn(task);
+    }
 }
 
 async fn connect(url: &Url, certificates: Option<&Certificates>) -> io::Result<Box<dyn Socket>> {
@@ -76,7 +85,15 @@ async fn connect_to_host(host: &str, port: u16, local: Option<IpAddr>) -> io::Re
     Err(failure)
 }
 
+#[cfg(madsim)]
+async fn connect_to(address: SocketAddr, _local: Option<IpAddr>) -> io::Result<TcpStream> {
+    TcpStream::connect(address).await
+}
+
+#[cfg(not(madsim))]
 async fn connect_to(address: SocketAddr, local: Option<IpAddr>) -> io::Result<TcpStream> {
+    use tokio::net::TcpSocket;
+
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     if let Some(local) = local.filter(|local| local.is_ipv4() == address.is_ipv4()) {
         socket.bind(SocketAddr::new(local, 0))?;

@@ -1,12 +1,11 @@
 //! The real network and runtime below the services: gRPC stubs, dialling, TLS, signed tokens,
 //! threads and the clock.
-//!
-//! With `--cfg madsim`, `simulated/net.rs` replaces this module.
 
 pub(crate) mod caller_identity;
 pub(crate) mod codec;
 mod dial;
 mod jwt;
+#[cfg_attr(madsim, path = "../simulated/threads_and_clock.rs")]
 mod threads_and_clock;
 pub(crate) mod tls;
 

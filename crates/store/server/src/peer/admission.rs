@@ -50,7 +50,7 @@ impl SharedStatus {
     }
 }
 
-#[cfg(all(test, not(madsim)))]
+#[cfg(test)]
 mod tests {
     use quorate_member::Config;
     use quorate_raft::NodeId;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use quorate_disk::SharedDisk;
 use quorate_member::{HaltReason, Recovery};
-use quorate_vfs::DiskError;
+use quorate_vfs::{Disk, DiskError};
 use tokio::sync::{mpsc, watch};
 
 use self::member_identity::identify;
@@ -113,8 +113,19 @@ impl Server {
     ///
     /// # Errors
     /// Like [`Server::start`].
-    pub async fn start_on(options: &Options, mut disk: SharedDisk) -> Result<Server, StartError> {
-        let settings = &Settings::new(options.clone());
+    pub async fn start_on(options: &Options, disk: SharedDisk) -> Result<Server, StartError> {
+        Server::start_on_disk(&Settings::new(options.clone()), disk).await
+    }
+
+    /// Like [`Server::start_on`], with all settings, on any disk whose clones share their files.
+    ///
+    /// # Errors
+    /// Like [`Server::start`].
+    pub async fn start_on_disk(
+        settings: &Settings,
+        mut disk: impl Disk + AsRef<dyn Disk> + Clone + Send + Sync + 'static,
+    ) -> Result<Server, StartError> {
+        let options = &settings.options;
         let listeners = Listeners::bind(settings, &settings.addresses()?).await?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
         assemble(settings, &identity, listeners, disk.clone(), disk.clone(), disk).await
@@ -237,5 +248,5 @@ async fn failed(listeners: &mut [Serving]) -> RunError {
     }
 }
 
-#[cfg(all(test, not(madsim)))]
+#[cfg(test)]
 mod tests;

@@ -14,6 +14,7 @@
 //! | `witness` | the second copy of term and vote, which shows that a log has lost its end |
 //! | `frame_reader`, `batch_reader` | reading a segment by frames, and by batches |
 //! | `recovery`, `torn_tail_or_damage`, `replay` | opening a log after a crash or damage |
+//! | [`salvage()`] | the intact entries behind the damage |
 //! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
 //!
 //! ```
@@ -47,6 +48,7 @@ pub mod inspect;
 mod record;
 mod recovery;
 mod replay;
+mod salvage;
 mod scrub;
 mod segment;
 pub mod snap;
@@ -62,6 +64,7 @@ pub use error::doubtful_entries;
 pub use error::{Corruption, Damage, WalError};
 pub use indices_and_terms::UNKNOWN_LAST_INDEX;
 pub use recovery::{Contents, FlippedBit, OpenPreview, Recovered, TornTail};
+pub use salvage::{Salvaged, salvage, set_aside_segments};
 pub use scrub::{LogScrubber, Rot, RotKind};
 #[doc(hidden)]
 pub use segment::WITNESS_FILE;

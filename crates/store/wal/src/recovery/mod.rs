@@ -108,8 +108,8 @@ pub struct Recovered {
     /// Single bits that had flipped, and were corrected.
     pub flipped: Vec<FlippedBit>,
     /// The files that were set aside because of damage, or because the log was [restarted
-    /// empty](Contents::start_over), under their new names. They are never read again, and never
-    /// removed: they are kept for inspection.
+    /// empty](Contents::start_over), under their new names. They are never removed, since they
+    /// may have the [last copy](crate::salvage()) of an entry.
     pub set_aside: Vec<DiskPath>,
 }
 

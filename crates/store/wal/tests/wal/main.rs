@@ -11,6 +11,7 @@ mod format;
 mod independent_format_reader;
 mod lost_entries;
 mod reset_to_empty;
+mod salvage;
 mod scrub;
 mod snapshots;
 mod witnessed_end;

@@ -228,6 +228,21 @@ impl Mistake {
             ),
         },
         Mistake {
+            name: "repairs-in-its-term",
+            about: "A server replaces entries by a repair while their leader still counts on them",
+            edit: ("step repair", "term(n) < t", "term(n) <= t"),
+        },
+        Mistake {
+            name: "repairs-by-length",
+            about: "A server takes a repaired log that is longer than its own, but less recent",
+            edit: ("step repair", "behind(", "shorter("),
+        },
+        Mistake {
+            name: "repairs-over-commits",
+            about: "A server takes a repaired log that lacks entries which it has committed",
+            edit: ("step repair", "require commit(n) <= l", ""),
+        },
+        Mistake {
             name: "votes-while-loyal",
             about: "A server votes for another, although it has just heard its leader",
             edit: ("step vote", "require !loyal(n) | urged(u) & next(u, term(n))", ""),

@@ -213,6 +213,14 @@ pub enum RaftEvent {
     /// The driver wants an election, since it cannot serve as the leader and nobody takes over. The
     /// core ignores it unless this member leads.
     StepDown,
+    /// The driver has pieced together a log that some leader had, and that is more up to date than
+    /// this member's. The member takes it, and enters a new term, which would depose a leader.
+    Repair {
+        /// The log's entries after this member's commit index.
+        entries: List<EntryMeta>,
+        /// Which of the entries change the membership, and how; in ascending order.
+        changes: Vec<(LogIndex, MembershipChange)>,
+    },
     /// The transport knows that a message to this member is lost. Later messages may be lost as
     /// well.
     Unreachable(NodeId),

@@ -82,7 +82,8 @@
 //!    term whose vote it has forgotten. If a disk has lost a part of the log, but not the hard
 //!    state, start the member with the rest of its log and report the loss
 //!    ([`Restored::doubtful`]): its leader sends the lost entries again, and until then the
-//!    member votes only for a log that has them.
+//!    member votes only for a log that has them. If no log has them all, piece one together
+//!    ([`RaftEvent::Repair`]).
 //!
 //! # Limits
 //! - Lease reads can be stale if a clock drifts more than the driver has stated, or stops during a

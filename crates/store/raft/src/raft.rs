@@ -162,6 +162,7 @@ impl Raft {
             RaftEvent::Timer(TimerKind::Heartbeat) => self.handle_heartbeat_timeout(),
             RaftEvent::Transfer { to } => self.handle_transfer(to),
             RaftEvent::StepDown => self.handle_step_down(),
+            RaftEvent::Repair { entries, changes } => self.handle_repair(&entries, changes),
             RaftEvent::Unreachable(peer) => self.handle_unreachable(peer),
             RaftEvent::SnapshotReport { to, delivered } => {
                 self.handle_snapshot_report(to, delivered)

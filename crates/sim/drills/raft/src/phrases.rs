@@ -41,6 +41,7 @@ pub(crate) fn event(event: &RaftEvent) -> String {
             format!("is asked to read by round {}/{}", round.number, round.term)
         }
         RaftEvent::Timer(kind) => format!("has its {kind:?} timer fire").to_lowercase(),
+        RaftEvent::Repair { .. } => "takes a repaired log".into(),
         RaftEvent::StepDown => "is asked to step down".into(),
         RaftEvent::Transfer { to } => format!("is asked to hand over to n{to}"),
         RaftEvent::Unreachable(to) => format!("cannot reach n{to}"),

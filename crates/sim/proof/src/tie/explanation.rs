@@ -37,6 +37,7 @@ impl<'a> Explanation<'a> {
         if leaves_leader && self.seen.may_time_out {
             self.take("time_out", &[])?;
         }
+        self.repair()?;
         self.enter_and_vote()?;
         if leaves_leader && self.is("loyal") {
             return Err(self.refuse("time_out", "is free to vote before its election timeout"));
@@ -91,6 +92,20 @@ impl<'a> Explanation<'a> {
         let kept = self.values().common_prefix(log, self.get("disk"));
         let commit = self.values().first(kept, self.length_of(self.seen.commit));
         self.take("crash", &[commit, self.latest_commit(self.get("saved_term"))])
+    }
+
+    /// A follower that gets another log in a new term, and has heard no leader, has repaired it.
+    fn repair(&mut self) -> Followed {
+        let is_new_term = self.term != self.get("term");
+        if !is_new_term || self.seen.role != Role::Follower || self.seen.is_loyal {
+            return Ok(());
+        }
+        let log = self.observed_log()?;
+        if log == self.get("log") {
+            return Ok(());
+        }
+        self.tie.hints.entered.insert((self.term, self.server), log);
+        self.take("repair", &[self.term, log])
     }
 
     fn enter_and_vote(&mut self) -> Followed {

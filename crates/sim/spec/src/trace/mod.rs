@@ -8,7 +8,8 @@
 //!
 //! A message promises the state that it depends on: after a crash, a server may have lost only
 //! state that none of its messages depended on. The specification does not cover disks that lose
-//! durable data: a server with such a disk may start in any state that could be true.
+//! durable data: a server with such a disk may start in any state that could be true. After
+//! that, any server may take a more up-to-date log of a leader as it enters a new term.
 
 mod message;
 mod server;
@@ -192,7 +193,11 @@ impl Run {
                     };
                     decision = server.expect(id, received, after, group);
                 }
-                let result = server.step(id, event, after, group, &self.committed);
+                let repaired = match !self.damaged.is_empty() && server.is_repair(event, after) {
+                    true => server.repair(id, after, self.log_ending(after.end)),
+                    false => Ok(()),
+                };
+                let result = repaired.and(server.step(id, event, after, group, &self.committed));
                 (server, result)
             }
         };
@@ -210,6 +215,12 @@ impl Run {
         server.promise(sent);
         self.servers[id as usize] = Some(server);
         result
+    }
+
+    /// The log that some leader had, or all founders, with this last entry.
+    fn log_ending(&self, end: End) -> Option<&[u64]> {
+        let log = self.leaders.get(&end.term).map_or(&self.committed, |(_, log)| log);
+        (server::end_at(log, end.index) == Some(end)).then(|| &log[..end.index as usize])
     }
 
     /// Records the server's leadership and its commits, if they do not contradict earlier ones.

@@ -5,5 +5,6 @@ mod election;
 mod forgetting;
 mod leader_transfer;
 mod read;
+mod repair;
 mod replication;
 mod snapshot;

@@ -92,7 +92,7 @@ impl Raft {
     /// Appends the entries that this log lacks. It truncates the log only where an entry differs:
     /// the message may be an old one, and the log may have grown since (§5.3). Returns the last
     /// index of the message.
-    fn append_from_leader(
+    pub(crate) fn append_from_leader(
         &mut self,
         previous_index: LogIndex,
         entries: &[EntryMeta],

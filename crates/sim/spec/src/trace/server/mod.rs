@@ -237,6 +237,52 @@ impl Server {
         result
     }
 
+    /// Whether the server has changed both its term and its log, and no leader has caused that.
+    pub(super) fn is_repair(&self, event: &ServerEvent, after: &ServerState) -> bool {
+        matches!(event, ServerEvent::Other)
+            && after.role == Role::Follower
+            && after.term > self.state.term
+            && after.end != self.end()
+            && after.commit == self.state.commit
+    }
+
+    /// Follows a repair. `log` is the leader's log that ends like the server's new one, if any does.
+    pub(super) fn repair(
+        &mut self,
+        id: ServerId,
+        after: &ServerState,
+        log: Option<&[u64]>,
+    ) -> Result<(), BrokenRule> {
+        let (end, commit) = (self.end(), self.state.commit as usize);
+        let is_allowed = |log: &&[u64]| {
+            after.end > end
+                && after.end.term < after.term
+                && log.get(..commit) == self.log.get(..commit)
+        };
+        let Some(log) = log.filter(is_allowed) else {
+            let did =
+                format!("n{id} enters term {} with a log that ends {}", after.term, after.end);
+            let allowed =
+                format!("Repair, to an earlier leader's log beyond {end} with its commits");
+            return diverges("repair", did, allowed);
+        };
+        let common = log.iter().zip(&self.log).take_while(|(one, other)| one == other).count();
+        self.keep_first(common);
+        self.log.extend_from_slice(&log[common..]);
+        self.begin_term(after.term, None);
+        Ok(())
+    }
+
+    /// Enters a term: as a candidate if the server is given, and otherwise as a follower.
+    fn begin_term(&mut self, term: u64, candidate: Option<ServerId>) {
+        self.votes = candidate.into_iter().collect();
+        (self.same, self.heard) = (0, 0);
+        self.matched.clear();
+        self.state.term = term;
+        self.state.vote = candidate;
+        self.state.role = if candidate.is_some() { Role::Candidate } else { Role::Follower };
+    }
+
     /// Checks a change of the term: to that of the message, or to the next one, to stand for
     /// election.
     fn enter(
@@ -255,11 +301,7 @@ impl Server {
             && (after.term == heard
                 || stands && after.term == heard + 1
                 || stands && after.term == before + 1);
-        self.votes = if stands { BTreeSet::from([id]) } else { BTreeSet::new() };
-        (self.same, self.heard) = (0, 0);
-        self.matched.clear();
-        self.state.vote = stands.then_some(id);
-        self.state.role = if stands { Role::Candidate } else { Role::Follower };
+        self.begin_term(after.term, stands.then_some(id));
         if is_allowed {
             return Ok(());
         }

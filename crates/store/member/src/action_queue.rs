@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use quorate_mvcc::{CompactRequest, Damage};
 use quorate_raft::{Message, NodeId, RaftEvent};
 
@@ -31,6 +32,8 @@ pub(crate) enum Action {
     Step(RaftEvent),
     /// Passes a fully fetched snapshot to Raft, which decides whether it replaces the log.
     Install(Message, StoredSnapshot),
+    /// Passes a [repair](RaftEvent::Repair) of the log to Raft, with the payloads of its entries.
+    Repair(RaftEvent, Vec<Bytes>),
     /// Reports an unreadable record of the store.
     ReportDamage(Damage),
     /// Takes a snapshot as soon as possible, because the newest one is unusable.

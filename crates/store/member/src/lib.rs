@@ -67,6 +67,7 @@ pub use api::leases::{
     LeaseMessage, LeaseRequest, LeaseResponse, LeaseState, RenewalVerdict, Renewer,
 };
 pub use api::log_comparison::{LogAnswer, LogMessage, LogQuestion};
+pub use api::lost_entries::{FoundEntries, RepairMessage, WantedEntries};
 pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
 pub use api::peer_store_messages::StoreMessage;
 pub use api::renewals::{RenewalRequest, RenewalResponse};

@@ -17,6 +17,8 @@ pub struct Health {
     pub logs_damaged: u64,
     /// How often the damaged segments of the log were released, after snapshots had covered them.
     pub logs_renewed: u64,
+    /// How often the log was pieced together with entries of peers, since no log was whole.
+    pub logs_pieced_together: u64,
     /// How often a snapshot's file was damaged, and written anew.
     pub snapshots_rewritten: u64,
     /// How often a snapshot was taken because a file that only snapshots name was damaged.

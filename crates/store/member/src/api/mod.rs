@@ -7,6 +7,7 @@ pub(crate) mod error;
 pub(crate) mod inputs_and_outputs;
 pub(crate) mod leases;
 pub(crate) mod log_comparison;
+pub(crate) mod lost_entries;
 pub(crate) mod members;
 pub(crate) mod peer_store_messages;
 pub(crate) mod renewals;

@@ -204,6 +204,7 @@ impl Member {
             fetched: self.snapshots.fetched,
             logs_damaged,
             logs_renewed,
+            logs_pieced_together: self.repair_from_peers.repairs,
             snapshots_rewritten,
             ..self.maintenance.health()
         }

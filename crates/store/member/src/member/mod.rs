@@ -30,6 +30,7 @@ use crate::api::inputs_and_outputs::{
     BatchId, DiskQueue, HaltReason, Input, Output, PeerMessage, Timer,
 };
 use crate::api::log_comparison::LogMessage;
+use crate::api::lost_entries::RepairMessage;
 use crate::api::members::KnownMember;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, ResponseBody};
@@ -47,6 +48,7 @@ use crate::features::leases::{Leases, Proposal};
 use crate::features::maintenance::auto_compaction::AutoCompaction;
 use crate::features::maintenance::hash_check::Hashes;
 use crate::features::maintenance::local_log_scrub_and_repair::LogRepair;
+use crate::features::maintenance::log_repair_from_peers::LogRepairFromPeers;
 use crate::features::maintenance::quota::Quota;
 use crate::features::maintenance::store_compaction_and_repair::StoreMaintenance;
 use crate::features::membership::admission::Admission;
@@ -85,6 +87,7 @@ pub struct Member {
     snapshot_loader: SnapshotLoader,
     maintenance: StoreMaintenance,
     log_repair: LogRepair,
+    pub(crate) repair_from_peers: LogRepairFromPeers,
     quota: Quota,
     hashes: Hashes,
     auto_compaction: AutoCompaction,
@@ -148,6 +151,7 @@ impl Member {
             snapshot_loader: SnapshotLoader::default(),
             maintenance: StoreMaintenance::default(),
             log_repair: LogRepair::default(),
+            repair_from_peers: LogRepairFromPeers::default(),
             quota: Quota::default(),
             hashes: Hashes::default(),
             auto_compaction: AutoCompaction::default(),
@@ -344,9 +348,9 @@ impl Member {
         self.disk_stall.advance_clock(&self.core);
     }
 
-    /// Serves the checks against members that have forgotten. Returns whether the message goes on.
+    /// Serves the checks and repairs for members that have forgotten. Returns whether the message goes on.
     fn compare_logs(&mut self, message: &mut PeerMessage) -> bool {
-        let Member { core, actions, first_start, peer_logs, .. } = self;
+        let Member { core, actions, first_start, peer_logs, repair_from_peers, .. } = self;
         if let PeerMessage::Raft { message, .. } = message {
             return first_start.admits(message, core, actions)
                 && peer_logs.admits(message, core, actions);
@@ -355,6 +359,8 @@ impl Member {
             first_start.handle(message.from(), about_start, core, actions);
         } else if let Some(about_logs) = LogMessage::of(message) {
             peer_logs.handle(message.from(), about_logs, core, actions);
+        } else if let Some(about_holes) = RepairMessage::of(message) {
+            repair_from_peers.handle(message.from(), about_holes, core, actions);
         } else {
             return true;
         }
@@ -433,7 +439,12 @@ impl Member {
         match timer {
             Timer::Election => {
                 self.follower_health.note(&self.core);
+                let is_repair_due = self.repair_from_peers.is_due(&self.core);
                 self.step(RaftEvent::Timer(TimerKind::Election));
+                if is_repair_due {
+                    let peers = self.peers();
+                    self.repair_from_peers.begin_round(&peers, &self.core, &mut self.actions);
+                }
             }
             Timer::Jitter => self.step(RaftEvent::Timer(TimerKind::Jitter)),
             Timer::Heartbeat => {
@@ -501,6 +512,7 @@ impl Member {
         let Member { core, actions, snapshots, .. } = self;
         self.peer_logs.survey(core, actions);
         self.log_repair.scrub_log(core, snapshots, disk);
+        self.repair_from_peers.run_periodic_tasks(core);
         snapshots.release_old(core);
         snapshots.remove_unfinished(core, disk);
         snapshots.request_empty_entry(core, actions);
@@ -607,6 +619,9 @@ impl Member {
                 Action::Step(event) => self.step(event),
                 Action::Install(message, state) => {
                     self.step_with(RaftEvent::Message(message), &[], Some(state));
+                }
+                Action::Repair(event, payloads) => {
+                    self.step_with(event, &payloads, None);
                 }
                 Action::ReportDamage(damage) => self.maintenance.note_damage(damage),
                 Action::ReplaceSnapshot => self.snapshots.replace_newest(),

@@ -53,8 +53,11 @@ impl Member {
         let unapplied = view.membership.changes(self.applied().next(), view.log.last_index());
         let added = unapplied
             .filter_map(|(index, _)| conf_change::context(&self.entry(index)?.payload).joining);
-        let known = Vec::from_iter(added.chain(self.members()).chain(self.initial_members.clone()));
+        let behind_holes = self.repair_from_peers.joiners();
+        let others = self.initial_members.iter().chain(behind_holes).cloned();
+        let known = Vec::from_iter(added.chain(self.members()).chain(others));
         let introduced = self.initial_members.iter().filter(|_| self.admission.is_joining());
+        let introduced = introduced.chain(behind_holes);
         let mut ids = Vec::from_iter(self.admission.members().chain(introduced.map(|it| it.id)));
         ids.sort_unstable();
         ids.dedup();

@@ -35,6 +35,7 @@ impl Member {
             RaftEvent::Propose { .. } | RaftEvent::ProposeChange { .. } => {
                 raft.log().last_index().next()
             }
+            RaftEvent::Repair { .. } => raft.commit().next(),
             _ => LogIndex::ZERO,
         };
         raft.handle(event);

@@ -257,8 +257,13 @@ fn restart_member(
     })
     .map_err(RecoveryError::State)?;
     raft.limit_doubt_to_term(Term(wal.doubtful_term()));
+    let salvaged = match raft.doubt() {
+        Some(_) => quorate_wal::salvage(disk, &layout.wal, raft.commit().0)?,
+        None => Vec::new(),
+    };
     let journal = Journal::new(base, replayed.entries, wal, layout.snapshots);
     let mut member = Member::assemble(config, raft, journal, state, now, disk);
+    member.repair_from_peers.add_salvaged(salvaged);
     if !recovery.store.rebuilt.is_empty() {
         member.replace_snapshot();
     }

@@ -8,8 +8,7 @@
 //! vote.
 //!
 //! # Limits
-//! A member that starts over fetches the whole store, even if most of its files are intact. A log
-//! counts only up to its first damage, so logs with different holes do not repair each other.
+//! A member that starts over fetches the whole store, even if most of its files are intact.
 
 use quorate_mvcc::{OpenError, Opened, Store};
 use quorate_proto::raftpb;
@@ -127,8 +126,12 @@ pub(super) fn plan_start_over(
     Ok(Plan::StartOver { why, members })
 }
 
-/// Refuses a disk without a log, if an earlier run has left a snapshot or a store on it.
+/// Refuses a disk without a log, if an earlier run has left a snapshot, a store or damaged
+/// segments on it. A new cluster would take the entries of those for its own.
 pub(super) fn check_is_new(disk: &dyn Disk, layout: &Layout) -> Result<(), RecoveryError> {
+    if let Some(found) = quorate_wal::set_aside_segments(disk, &layout.wal)?.pop() {
+        return Err(RecoveryError::LogMissing { found, directory: layout.wal.clone() });
+    }
     for dir in [&layout.snapshots, &layout.store] {
         let files = match disk.list(dir) {
             Err(DiskError::NotFound { .. }) => continue,

@@ -17,6 +17,7 @@ mod every_damage;
 mod first_start_check;
 mod forgetting;
 mod hash_check;
+mod holes_in_all_logs;
 mod hung_disks;
 mod large_reads;
 mod leases;

@@ -93,7 +93,8 @@ fn log_doubt(member: &Member) {
     };
     warn!(
         "not ready: has no leader, and has lost entries that may have been committed; so it votes \
-         only for a member that has {needed}. Start the members that are down. If all run and \
+         only for a member that has {needed}. It asks its peers for their intact entries. \
+         Start the members that are down, and keep the files that end in .damaged. If all run and \
          none is elected, the members cannot tell whether a write is lost. To accept that, start \
          the member with the longest intact log with --force-new-cluster; if no log is intact, \
          run 'quorate restore' with a backup, or with the data directory that has most entries"
@@ -333,6 +334,12 @@ impl EventLogger {
             && let Some(damage) = member.log_damage()
         {
             warn!("found damage in the log: {damage}; takes new snapshots to replace that part");
+        }
+        if health.logs_pieced_together > self.health.logs_pieced_together {
+            info!(
+                "pieced its log together up to entry {}, from the intact entries of all members",
+                member.view().log.last_index()
+            );
         }
         if health.logs_renewed > self.health.logs_renewed {
             info!("the log is sound again: the damaged entries are no longer needed");

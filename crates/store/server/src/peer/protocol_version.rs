@@ -5,7 +5,7 @@
 //! | --- | --- |
 //! | 1 | the frames of `peer.proto`; members of this version do not send the header |
 //! | 2 | queries about a member's first start |
-//! | 3 | comparisons of logs, as in the member's `LogMessage` |
+//! | 3 | comparisons and repairs of logs, as in the member's `LogMessage` and `RepairMessage` |
 
 use std::fmt;
 

@@ -22,6 +22,9 @@ exceptions! {
     RefusesAsSoleMember,
     /// Liveness: such a member waits for a person.
     RefusingMemberStaysDown,
+    /// Liveness: damage has hit a quorum. The intact entries make no log that reaches what it may
+    /// have lost, or no disk has a record that a store lacks.
+    BeyondRepair,
     /// RepairsAlone: neither a checksum nor the log can restore the bytes
     /// (`docs/operating/recovery.md`).
     BeyondRepairAlone,
@@ -100,10 +103,6 @@ exceptions! {
 
     // The store could do better, at a price. `docs/operating/limits.md` has each as a limit.
 
-    /// Liveness: damage has hit a quorum, and each member's log falls short of what the others have
-    /// lost, or its store lacks a record that its group lacks too. Often the data is gone. But the logs
-    /// may also have different holes, which a repair entry by entry could fill.
-    BeyondRepair,
     /// Liveness: a half-connected leader keeps its quorum, and the members that it does not reach
     /// serve nobody. They would have to pass their messages through the others.
     LeaderOutOfReach,

@@ -10,10 +10,11 @@ use quorate_engine::{NodeId, WorldTime};
 use serde_json::Value;
 
 /// Marks that change the state of a member, and their wording in the chronicle.
-const MARK_DESCRIPTIONS: [(&str, &str); 8] = [
+const MARK_DESCRIPTIONS: [(&str, &str); 9] = [
     ("snapshot-installed", "takes a snapshot over"),
     ("configuration-rolled-back", "takes back a change of the group"),
     ("log-repaired", "has its lost entries again"),
+    ("log-pieced-together", "pieces its log together with entries of its peers"),
     ("log-renewed", "writes its log anew"),
     ("store-repaired", "has a damaged record again"),
     ("store-fetched", "goes on with another member's store"),

@@ -15,12 +15,17 @@ const ROT_AT_REST_SHARE: u32 = 250_000;
 const DAMAGED_LOGS_SHARE: u32 = 300_000;
 /// Of those, the share in which one log loses its last batch with its seal.
 const LOST_END_SHARE: u32 = 400_000;
+const MAX_HOLES_IN_A_LOG: u64 = 3;
 const MAX_DOWNTIME_MS: u64 = 300;
 
 /// Draws the faults that strike the cluster at rest: repeats of earlier ones, mostly at one member.
 pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<Fault> {
     let mut stream = draw.stream("at-rest", 0, 0);
     let is_wanted = stream.chance(spec.phases.at_rest.0) && schedule.phases.quiet;
+    let mut of_holes = draw.stream("holes-at-rest", 0, 0);
+    if is_wanted && schedule.cluster.members > 1 && of_holes.chance(spec.phases.holes.0) {
+        return holes_in_all_logs(&mut of_holes, schedule.cluster.members);
+    }
     let mut of_logs = draw.stream("logs-at-rest", 0, 0);
     if is_wanted && schedule.cluster.members > 1 && of_logs.chance(DAMAGED_LOGS_SHARE) {
         return damaged_logs(&mut of_logs, schedule.cluster.members);
@@ -71,4 +76,16 @@ fn damaged_logs(stream: &mut Stream, members: u32) -> Vec<Fault> {
     }
     let down_for = Nanos::from_millis(1 + stream.below(MAX_DOWNTIME_MS));
     [vec![Fault::PowerLoss { nodes, down_for }], damage].concat()
+}
+
+/// A loss of power, after which no log is whole, as far as the fault model allows that.
+fn holes_in_all_logs(stream: &mut Stream, members: u32) -> Vec<Fault> {
+    let nodes = Vec::from_iter((0..members).map(NodeId));
+    let down_for = Nanos::from_millis(1 + stream.below(MAX_DOWNTIME_MS));
+    let mut faults = vec![Fault::PowerLoss { nodes: nodes.clone(), down_for }];
+    for node in nodes {
+        let holes = 1 + stream.below(MAX_HOLES_IN_A_LOG);
+        faults.extend((0..holes).map(|_| Fault::BitRot { node, files: FileKind::Log, bits: 2 }));
+    }
+    faults
 }

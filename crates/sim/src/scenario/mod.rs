@@ -42,9 +42,9 @@ macro_rules! with_texts {
 
 /// The scenarios that come with the program, each with its file's text. The drills catch most
 /// mistakes soonest, so they come first.
-const SHIPPED: [(&str, &str); 21] = with_texts! {
+const SHIPPED: [(&str, &str); 22] = with_texts! {
     "components" "smoke" "partition-leader" "crash-loop" "clock-skew" "power-loss" "alone" "quota"
-    "disk-faults" "fetched" "membership-churn" "lease-reads" "auth" "watches" "dense" "dense-copies"
+    "disk-faults" "fetched" "holes" "membership-churn" "lease-reads" "auth" "watches" "dense" "dense-copies"
     "dense-groups" "dense-repairs" "endings" "large" "swarm"
 };
 

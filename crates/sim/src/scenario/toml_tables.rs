@@ -198,6 +198,7 @@ const MARKS: &[&str] = &[
     "lock-waited-for",
     "lock-watch-broken",
     "log-damage-met",
+    "log-pieced-together",
     "log-renewed",
     "log-repaired",
     "logged-in",
@@ -443,6 +444,11 @@ table! {
         ///
         /// Default: `"50%"`.
         at_rest: Ppm = Ppm(500_000) => "single",
+        /// The share of `at_rest` runs in which all members lose power, and each log gets holes. One
+        /// log is spared unless the run has `unlimited_damage`.
+        ///
+        /// Default: `"10%"`.
+        holes: Ppm = Ppm(100_000) => "single",
     }
 }
 

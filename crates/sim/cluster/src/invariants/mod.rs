@@ -79,8 +79,8 @@ use quorate_oracle::etcd_model::Model;
 use quorate_oracle::starts_as_previewed;
 use quorate_raft::Role;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
-pub(crate) use shadow_logs::ShadowCluster;
 use shadow_logs::{Change, Recovered, ballot};
+pub(crate) use shadow_logs::{ShadowCluster, last_of};
 
 use self::disk::*;
 use self::membership::*;

@@ -76,6 +76,7 @@ impl Milestones {
             ("scrub-found-damage", new.found_by_scrubbing > old.found_by_scrubbing),
             ("scrub-found-log-damage", new.logs_damaged > old.logs_damaged),
             ("log-renewed", new.logs_renewed > old.logs_renewed),
+            ("log-pieced-together", new.logs_pieced_together > old.logs_pieced_together),
             ("snapshot-rewritten", new.snapshots_rewritten > old.snapshots_rewritten),
             ("snapshot-replaced", new.snapshots_replaced > old.snapshots_replaced),
             ("configuration-rolled-back", now.configuration < before.configuration),

@@ -8,8 +8,8 @@ use quorate_engine::NodeId;
 use quorate_history::{Op, OpResult};
 use quorate_member::{
     EntryKind, Error, FirstStartMessage, LeaseMessage, LeaseRequest, LeaseResponse, LogMessage,
-    Member, MembersRequest, PeerMessage, RenewalVerdict, Request, Response, ResponseBody,
-    StoreMessage, StreamRequest, StreamResponse,
+    Member, MembersRequest, PeerMessage, RenewalVerdict, RepairMessage, Request, Response,
+    ResponseBody, StoreMessage, StreamRequest, StreamResponse,
 };
 use quorate_mvcc::{LeaseId, WatchNews, WatchRequest};
 use quorate_oracle::mention::{self, About};
@@ -74,6 +74,17 @@ pub(crate) fn of_message(message: &Message) -> Description {
         return match about_logs {
             LogMessage::Question(_) => say("logs", &[], "what is in your log?"),
             LogMessage::Answer(_) => say("logs", &[], "this is in my log"),
+        };
+    }
+    if let Message::Peer(message) = message
+        && let Some(about_holes) = RepairMessage::of(message)
+    {
+        return match about_holes {
+            RepairMessage::Wanted(_) => say("holes", &[], "which entries do I lack?"),
+            RepairMessage::Found(found) => match found.count() {
+                0 => say("holes", &[], "I have none that you lack"),
+                count => say("holes", &[], format!("here are {count} that you lack")),
+            },
         };
     }
     match message {

@@ -14,6 +14,7 @@ mod deadline_extensions;
 mod engine_adapter;
 mod history_annotations;
 mod hung_disk;
+mod intact_entries;
 mod interventions;
 mod last_copy;
 mod lasting_faults;

@@ -74,6 +74,8 @@ pub(crate) struct ShadowMember {
     pub(crate) lost: Vec<Vec<Slot>>,
     /// The highest entry that the member may ever have had and lost.
     pub(crate) doubtful: LogIndex,
+    /// A term and an index beyond which it has no cause to doubt, by the faults and its writes alone.
+    pub(crate) may_have_lost: (Term, LogIndex),
 }
 
 /// The part of a member's protocol state that the invariants compare before and after a step.
@@ -312,6 +314,13 @@ impl ShadowMember {
         self.holds_durably(index, slot) || had()
     }
 
+    /// The last entry that the disk of a member that is down may have.
+    fn longest_written(&self) -> LogIndex {
+        let pending = self.pending_batch.as_ref().and_then(|batch| batch.entries.as_ref());
+        let pending = pending.map_or(0, |(first, entries)| first + entries.len());
+        LogIndex(pending.max(self.durable.len()) as u64).max(self.state.last_index)
+    }
+
     /// Whether the disk has a batch that it has not completed.
     pub(crate) fn is_writing(&self) -> bool {
         self.pending_batch.is_some()
@@ -473,6 +482,11 @@ impl ShadowCluster {
         let untouched = self.untouched(member);
         let replica = &mut self.members[member];
         let Recovered { log, hard, base, abstains, doubtful } = recovered;
+        replica.may_have_lost = replica.damage.map_or(Default::default(), |damage| {
+            let unknown = LogIndex(quorate_wal::UNKNOWN_LAST_INDEX);
+            let end = if damage.in_last_seal { unknown } else { replica.longest_written() };
+            (hard.term, end.max(replica.may_have_lost.1))
+        });
         replica.damage = replica.damage.map(Damage::after_start);
         replica.doubtful = replica.doubtful.max(doubtful);
         let common = common_prefix(&replica.durable, &log);

@@ -1,4 +1,4 @@
-//! Reads the intact entries of the segments that were set aside as damaged.
+//! Reads all intact entries of a damaged log, also from the segments that were set aside.
 //!
 //! A log ends at its first damage, since nothing says whether the lost part has replaced entries.
 //! But an index and a term name one entry in the whole cluster, so each intact record is still true
@@ -7,7 +7,8 @@
 //!
 //! A record counts if the seal of its batch matches, or if its checksum continues that of the record
 //! before it. A client's value may hold a copy of a log, so a frame is never taken from just
-//! anywhere: the frames before it have to lead to it from a seal, or those after it to one.
+//! anywhere: the frames before it have to lead to it from a seal, or those after it to one. That
+//! gives up the records between two places of one batch at which lengths are destroyed.
 
 use prost::Message as _;
 use quorate_proto::raftpb::{Entry, EntryType};
@@ -28,46 +29,54 @@ pub struct Salvaged {
     pub previous_term: Option<u64>,
 }
 
-/// The intact entries with an index above `after` in the log's [`set_aside_segments`], in the order in
-/// which they were written. Changes nothing.
+/// The intact entries with an index above `after`, in the order in which they were written. It reads
+/// the log's segments and its [`set_aside_segments`], but none with other `metadata`. Changes nothing.
 ///
 /// # Errors
-/// If the disk fails.
+/// If the directory cannot be listed. A file that cannot be read has no entries.
 pub fn salvage(
     disk: &dyn ReadDisk,
     dir: &DiskPath,
+    metadata: &[u8],
     after: u64,
 ) -> Result<Vec<Salvaged>, DiskError> {
+    let mut segments = Vec::from_iter(disk.list(dir)?.into_iter().filter_map(|file| {
+        let name = file.name().strip_suffix(DAMAGED_SUFFIX).unwrap_or(file.name());
+        Some((SegmentName::parse(name)?, file))
+    }));
+    segments.sort_unstable();
     let mut reader =
         SalvageReader { after, chain: None, unbroken: EntryRange::unknown(), found: Vec::new() };
-    for (name, file) in named_segments(disk, dir)? {
-        let bytes = read_past_bad_sectors(disk, &file, 0, disk.data_end(&file)? as usize)?;
-        reader.read_segment(&bytes, name.sequence);
+    for (name, file) in segments {
+        let end = disk.data_end(&file);
+        let bytes = end.and_then(|end| read_past_bad_sectors(disk, &file, 0, end as usize));
+        if let Some(bytes) = bytes.ok().filter(|bytes| !is_of_another_log(bytes, metadata)) {
+            reader.read_segment(&bytes, name.sequence);
+        }
     }
     Ok(reader.found)
 }
 
-/// The segments that were set aside as damaged, oldest first.
+/// The segments that were set aside as damaged.
 ///
 /// # Errors
 /// If the disk fails. A directory that does not exist has none.
 pub fn set_aside_segments(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskError> {
-    Ok(named_segments(disk, dir)?.into_iter().map(|(_, file)| file).collect())
-}
-
-fn named_segments(
-    disk: &dyn ReadDisk,
-    dir: &DiskPath,
-) -> Result<Vec<(SegmentName, DiskPath)>, DiskError> {
-    let files = match disk.list(dir) {
+    let mut files = match disk.list(dir) {
         Err(DiskError::NotFound { .. }) => Vec::new(),
         files => files?,
     };
-    let mut segments = Vec::from_iter(files.into_iter().filter_map(|file| {
-        Some((SegmentName::parse(file.name().strip_suffix(DAMAGED_SUFFIX)?)?, file))
-    }));
-    segments.sort_unstable();
-    Ok(segments)
+    files
+        .retain(|it| it.name().strip_suffix(DAMAGED_SUFFIX).and_then(SegmentName::parse).is_some());
+    Ok(files)
+}
+
+/// Whether a segment's header is intact, and names another owner.
+fn is_of_another_log(segment: &[u8], metadata: &[u8]) -> bool {
+    let mut header = frames(segment, 0);
+    header.next().zip(header.next()).is_some_and(|(chain, owner)| {
+        owner.continues(chain.record.crc) && owner.data().is_some_and(|data| data != metadata)
+    })
 }
 
 struct SalvageReader {

@@ -9,7 +9,7 @@ use quorate_wal::snap::{self, Loaded};
 use quorate_wal::{Contents, SnapshotId, WalError};
 
 use super::error::{NothingLeft, RecoveryError};
-use super::known_peers::{Peers, last_members};
+use super::known_peers::Peers;
 use super::plan::{self, MAX_SNAPSHOT_ID, Plan};
 use crate::config::Config;
 use crate::layout::Layout;
@@ -97,7 +97,7 @@ impl RecoveryPreview {
         let peers = match plan::is_written_by_etcd(&contents) {
             // Recovery does not read etcd's type of membership change.
             true => Peers::Unknown,
-            false => Peers::of(&config, last_members(disk, &contents, layout)?, &contents),
+            false => Peers::of(&config, disk, &contents, layout)?,
         };
         let newest = plan::newest_snapshot_file(disk, &contents, layout, MAX_SNAPSHOT_ID)?;
         let metadata = metadata.map_err(RecoveryError::Metadata);

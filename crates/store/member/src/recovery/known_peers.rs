@@ -8,12 +8,12 @@
 //! In a cluster that grew from one member, that member does not start if it has lost all its
 //! records of the others.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::raftpb;
 use quorate_raft::{Change, Configuration, LogIndex, MembershipChange, NodeId};
 use quorate_vfs::Disk;
-use quorate_wal::{Contents, snap};
+use quorate_wal::{Contents, SnapshotId, salvage, snap};
 
 use super::error::RecoveryError;
 use crate::codec::conf_change;
@@ -35,27 +35,41 @@ pub enum Peers {
 impl Peers {
     pub(super) fn of(
         config: &Config,
+        disk: &dyn Disk,
+        contents: &Contents,
+        layout: &Layout,
+    ) -> Result<Peers, RecoveryError> {
+        let last = last_members(disk, contents, layout)?;
+        if !knows_founders(config, last.is_some(), contents) {
+            return Ok(Peers::Unknown);
+        }
+        let peers = Peers::among(config, last.clone(), contents.entries(), contents);
+        let has_holes =
+            !contents.damage().is_empty() || contents.doubtful_up_to(SnapshotId::BEGINNING) > 0;
+        if peers != Peers::Absent || !has_holes {
+            return Ok(peers);
+        }
+        // The entry that adds a peer may lie between two holes, or in a segment that an earlier start
+        // has set aside. Of two entries with one index, the later has replaced the earlier.
+        let newest = last.as_ref().map_or(0, |(index, _)| *index);
+        let salvaged = salvage(disk, &layout.wal, contents.metadata(), newest)?;
+        let entries = contents.entries().chain(salvaged.iter().map(|it| &it.entry));
+        let entries = BTreeMap::from_iter(entries.map(|entry| (entry.index, entry)));
+        Ok(Peers::among(config, last, entries.into_values(), contents))
+    }
+
+    fn among<'a>(
+        config: &Config,
         last: Option<(u64, raftpb::ConfState)>,
+        entries: impl Iterator<Item = &'a raftpb::Entry>,
         contents: &Contents,
     ) -> Peers {
-        if !knows_founders(config, last.is_some(), contents) {
-            return Peers::Unknown;
-        }
-        match known_members(config, last, contents) {
+        match peers::members_among(groups(config, last, entries), LogIndex(contents.committed())) {
             members if members.is_empty() => Peers::Unknown,
             members if members == BTreeSet::from([config.id]) => Peers::Absent,
             _ => Peers::Present,
         }
     }
-}
-
-/// Whether this is the only member, according to [`known_members`].
-pub(super) fn is_alone(
-    config: &Config,
-    last: Option<(u64, raftpb::ConfState)>,
-    contents: &Contents,
-) -> bool {
-    Peers::of(config, last, contents) == Peers::Absent
 }
 
 /// Whether the member is alone, or will be once its log is committed. The disk may lack the commit
@@ -66,7 +80,9 @@ pub(super) fn may_be_alone(
     contents: &Contents,
 ) -> bool {
     knows_founders(config, last.is_some(), contents)
-        && groups(config, last, contents).last().is_some_and(|(_, group)| *group == [config.id])
+        && groups(config, last, contents.entries())
+            .last()
+            .is_some_and(|(_, group)| *group == [config.id])
 }
 
 /// The index and configuration of the newest snapshot that the log records or that has an intact
@@ -90,46 +106,12 @@ fn knows_founders(config: &Config, has_snapshot: bool, contents: &Contents) -> b
     has_snapshot || config.founders.is_some() || contents.entries().any(|entry| entry.index == 1)
 }
 
-/// The members to record in a log that starts over. The dropped entries may be all that names the
-/// peers. Without this record the member would consider itself alone at its next start, and refuse.
-pub(super) fn members_to_note(
-    config: &Config,
-    last: Option<(u64, raftpb::ConfState)>,
-    contents: &Contents,
-) -> Option<raftpb::ConfState> {
-    if !knows_founders(config, last.is_some(), contents) {
-        // A partial record would be taken for the whole group.
-        return None;
-    }
-    let mut noted = last.as_ref().map(|(_, state)| state.clone());
-    let named = base_members(config, last.as_ref());
-    for joined in known_members(config, last, contents).into_iter().filter(|id| !named.contains(id))
-    {
-        let voters = named.iter().map(|id| id.0);
-        let state = noted.get_or_insert_with(|| raftpb::ConfState {
-            voters: voters.collect(),
-            ..Default::default()
-        });
-        // Nothing reads the roles from this note.
-        state.learners.push(joined.0);
-    }
-    noted
-}
-
-fn known_members(
-    config: &Config,
-    last: Option<(u64, raftpb::ConfState)>,
-    contents: &Contents,
-) -> BTreeSet<NodeId> {
-    peers::members_among(groups(config, last, contents), LogIndex(contents.committed()))
-}
-
 /// The [`base_members`], and the members after each later change that is intact. A voter that a
 /// joint configuration removes stays a member until that configuration ends.
-fn groups(
+fn groups<'a>(
     config: &Config,
     last: Option<(u64, raftpb::ConfState)>,
-    contents: &Contents,
+    entries: impl Iterator<Item = &'a raftpb::Entry>,
 ) -> Vec<(LogIndex, Vec<NodeId>)> {
     // Lost entries can make Raft reject a later change, so this only tells the outgoing voters.
     let mut group = match &last {
@@ -139,7 +121,7 @@ fn groups(
     let newest = last.as_ref().map_or(0, |(index, _)| *index);
     let mut members = BTreeSet::from_iter(base_members(config, last.as_ref()));
     let mut groups = vec![(LogIndex(newest), Vec::from_iter(members.clone()))];
-    for entry in contents.entries().filter(|entry| entry.index > newest) {
+    for entry in entries.filter(|entry| entry.index > newest) {
         if entry.r#type != raftpb::EntryType::EntryConfChangeV2 as i32 {
             continue;
         }

@@ -258,7 +258,7 @@ fn restart_member(
     .map_err(RecoveryError::State)?;
     raft.limit_doubt_to_term(Term(wal.doubtful_term()));
     let salvaged = match raft.doubt() {
-        Some(_) => quorate_wal::salvage(disk, &layout.wal, raft.commit().0)?,
+        Some(_) => quorate_wal::salvage(disk, &layout.wal, wal.metadata(), raft.commit().0)?,
         None => Vec::new(),
     };
     let journal = Journal::new(base, replayed.entries, wal, layout.snapshots);

@@ -20,7 +20,7 @@ use quorate_wal::{
 };
 
 use super::error::{NothingLeft, RecoveryError};
-use super::known_peers::{is_alone, last_members, may_be_alone, members_to_note};
+use super::known_peers::{Peers, last_members, may_be_alone};
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::consensus::log_journal::StoredSnapshot;
@@ -104,7 +104,7 @@ pub(super) fn check_lost_entries(
     layout: &Layout,
 ) -> Result<(), RecoveryError> {
     let doubtful_up_to = contents.doubtful_up_to(snapshot);
-    if doubtful_up_to > 0 && is_alone(config, last_members(disk, contents, layout)?, contents) {
+    if doubtful_up_to > 0 && Peers::of(config, disk, contents, layout)? == Peers::Absent {
         return Err(RecoveryError::Alone { damage: contents.damage().to_vec(), doubtful_up_to });
     }
     Ok(())
@@ -118,11 +118,11 @@ pub(super) fn plan_start_over(
     why: NothingLeft,
     layout: &Layout,
 ) -> Result<Plan, RecoveryError> {
-    let last = last_members(disk, contents, layout)?;
-    let members = members_to_note(config, last.clone(), contents);
-    if is_alone(config, last, contents) {
+    if Peers::of(config, disk, contents, layout)? == Peers::Absent {
         return Err(RecoveryError::NothingLeft(Box::new(why)));
     }
+    // Without this record the member may consider itself alone at its next start, and refuse.
+    let members = last_members(disk, contents, layout)?.map(|(_, members)| members);
     Ok(Plan::StartOver { why, members })
 }
 

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use quorate_member::{Config, Member, RecoveryError, Request, Timer};
 use quorate_mvcc::PutRequest;
-use quorate_raft::{NodeId, Role};
+use quorate_raft::{Change, MembershipChange, NodeId, Role};
 use quorate_vfs::{Disk, MemDisk, ReadDisk};
 
-use super::cluster_harness::{Group, SECOND, get, value};
+use super::cluster_harness::{Group, SECOND, config, get, value};
 
 const KEYS: [&str; 9] = ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7", "k8"];
 
@@ -185,6 +185,29 @@ fn an_entry_before_a_hole_that_was_replaced_within_it_does_not_come_back() {
     }
     for (member, key) in [(0, 3), (1, 5), (2, 7)] {
         damage(&mut group, member, &[key]);
+    }
+    assert_recovers(&mut group);
+}
+
+#[test]
+fn a_founder_finds_its_peer_between_two_holes_and_after_a_restart() {
+    let mut group = Group::with(1, small_messages);
+    group.settle();
+    group.write((0..4).map(put));
+    group.join();
+    group.write([Request::ChangeMembers(MembershipChange::single(Change::AddVoter(NodeId(2))))]);
+    group.beat(0);
+    group.write((4..9).map(put));
+    rot(&mut group.disks[0], &value_of(1));
+    rot(&mut group.disks[0], &value_of(6));
+    rot(&mut group.disks[1], &value_of(3));
+    for (member, life) in [(0, 2), (0, 3), (1, 2)] {
+        let founders = (member == 0).then(|| vec![NodeId(1)]);
+        let config = Config { founders, ..config(member, 2, life) };
+        group.batches[member].clear();
+        let started = Member::start(config, &mut group.disks[member], group.now);
+        (group.members[member], _) = started.expect("it has a peer");
+        group.collect(member);
     }
     assert_recovers(&mut group);
 }

@@ -336,10 +336,8 @@ impl Contents {
     /// all entries that the member may have acknowledged are in doubt, as
     /// [`doubtful_up_to`](Recovered::doubtful_up_to) says.
     ///
-    /// `members` are all peers that the member knows of, from its newest snapshot or its founders
-    /// and from the entries that are discarded. The log records them at its beginning, since after
-    /// a restart nothing else may name them. Pass `None` if that list would be incomplete, or if
-    /// the configured founders are all of it.
+    /// `members` are those of the newest snapshot, if there was one. The log records them at its
+    /// beginning, since after a restart nothing else may name them.
     ///
     /// The old segments are renamed to end in `.damaged`. If this is interrupted at any moment, it
     /// is complete or can be repeated.

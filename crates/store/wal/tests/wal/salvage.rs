@@ -30,13 +30,8 @@ fn written() -> (MemDisk, Vec<(Entry, u64)>) {
     (disk, had)
 }
 
-/// What a start would do with the segments, if it found them damaged.
-fn set_aside_and_salvage(disk: &MemDisk) -> Vec<Salvaged> {
-    let mut disk = disk.clone();
-    for file in segments(&disk) {
-        disk.rename(&file, &dir().join(&format!("{}.damaged", file.name()))).expect("it is there");
-    }
-    salvage(&disk, &dir(), 0).expect("a healthy disk")
+fn salvaged(disk: &MemDisk) -> Vec<Salvaged> {
+    salvage(disk, &dir(), b"member", 0).expect("a healthy disk")
 }
 
 /// Checks that the log once had each entry, after one of the term that it names.
@@ -60,7 +55,7 @@ fn place_of(disk: &MemDisk, text: &str) -> (DiskPath, usize) {
 #[test]
 fn an_intact_log_gives_each_entry_that_it_ever_had_with_the_one_before() {
     let (disk, had) = written();
-    assert_eq!(links(&set_aside_and_salvage(&disk), &had).len(), had.len());
+    assert_eq!(links(&salvaged(&disk), &had).len(), had.len());
 }
 
 #[test]
@@ -68,10 +63,9 @@ fn a_start_leaves_the_entries_behind_a_hole_to_be_salvaged() {
     let (mut disk, _) = written();
     let (file, at) = place_of(&disk, "<6 of 2>");
     overwrite(&mut disk, &file, at, b"rot");
-    assert_eq!(salvage(&disk, &dir(), 0), Ok(Vec::new()));
     let recovered = read(&disk).open_damaged(&mut disk, SnapshotId::BEGINNING, SMALL_SEGMENTS);
     assert_eq!(indices(&recovered.expect("it has its beginning")), [1, 2, 3, 4]);
-    let found = salvage(&disk, &dir(), 4).expect("a healthy disk");
+    let found = salvage(&disk, &dir(), b"member", 4).expect("a healthy disk");
     let found = Vec::from_iter(found.iter().map(|it| (it.entry.index, it.previous_term)));
     let behind_hole = [(5, Some(2)), (7, None), (8, None), (9, None), (7, None), (8, Some(3))];
     assert_eq!(
@@ -92,7 +86,7 @@ fn a_changed_byte_costs_at_most_two_entries_and_makes_none_up() {
         for (at, mask) in (0..=used).flat_map(|at| [(at, 1), (at, 0x86)]) {
             let mut disk = disk.clone();
             overwrite(&mut disk, &file, at, &[bytes[at] ^ mask]);
-            let found = set_aside_and_salvage(&disk);
+            let found = salvaged(&disk);
             links(&found, &had);
             assert!(found.len() + 2 >= had.len(), "byte {at} of {file}: {}", found.len());
         }
@@ -106,7 +100,7 @@ fn several_holes_in_one_batch_cost_only_their_own_entries() {
         let (file, at) = place_of(&disk, text);
         overwrite(&mut disk, &file, at, b"rot");
     }
-    let found = set_aside_and_salvage(&disk);
+    let found = salvaged(&disk);
     let of_term = found.iter().filter(|it| it.entry.term == 5).map(|it| it.entry.index);
     assert_eq!(Vec::from_iter(of_term), [13, 15]);
     assert_eq!(found.len(), had.len() - 2);
@@ -125,7 +119,7 @@ fn a_copy_of_a_log_in_a_damaged_value_gives_no_entries() {
         save(&mut disk, &mut wal, None, &entries);
         let (file, at) = place_of(&disk, "<value>");
         overwrite(&mut disk, &file, at - 28, &[0xff; 28]);
-        let found = Vec::from_iter(set_aside_and_salvage(&disk).into_iter().map(|it| it.entry));
+        let found = Vec::from_iter(salvaged(&disk).into_iter().map(|it| it.entry));
         assert_eq!(found, entries[2..], "the second has lost the checksum that it continues");
     }
 }
@@ -136,8 +130,31 @@ fn only_a_seal_tells_the_end_of_a_joint_configuration_from_a_hard_state() {
     let leave =
         Entry { r#type: EntryType::EntryConfChangeV2 as i32, term: 2, index: 2, data: None };
     save(&mut disk, &mut wal, Some(state(2, 2, 3)), &[entry(1, 2, "<first>"), leave.clone()]);
-    assert_eq!(set_aside_and_salvage(&disk).pop().map(|it| it.entry), Some(leave));
+    assert_eq!(salvaged(&disk).pop().map(|it| it.entry), Some(leave));
     let (file, at) = place_of(&disk, "<first>");
     overwrite(&mut disk, &file, at, b"rot");
-    assert_eq!(set_aside_and_salvage(&disk), []);
+    assert_eq!(salvaged(&disk), []);
+}
+
+#[test]
+fn a_segment_of_another_log_gives_no_entries() {
+    let (disk, _) = written();
+    assert_eq!(salvage(&disk, &dir(), b"another member", 0), Ok(Vec::new()));
+}
+
+#[test]
+fn a_sector_of_zeros_or_a_bad_one_costs_its_entries_and_the_next() {
+    let (mut disk, mut wal) = created(WalOptions { segment_bytes: 8192 });
+    // Each frame takes 128 bytes.
+    let entries = Vec::from_iter((1..=20).map(|index| entry(index, 7, vec![1; 100])));
+    save(&mut disk, &mut wal, None, &entries);
+    let file = segments(&disk).remove(0);
+    let mut spoilt = disk.clone();
+    spoilt.spoil_sector(&file, 1024);
+    overwrite(&mut disk, &file, 1024, &[0; 512]);
+    for disk in [disk, spoilt] {
+        let found = Vec::from_iter(salvaged(&disk).into_iter().map(|it| it.entry));
+        assert!(found.iter().all(|entry| entries.contains(entry)) && found.len() >= 14);
+        assert_eq!(found.last(), entries.last());
+    }
 }

@@ -512,7 +512,6 @@ impl Member {
         let Member { core, actions, snapshots, .. } = self;
         self.peer_logs.survey(core, actions);
         self.log_repair.scrub_log(core, snapshots, disk);
-        self.repair_from_peers.run_periodic_tasks(core);
         snapshots.release_old(core);
         snapshots.remove_unfinished(core, disk);
         snapshots.request_empty_entry(core, actions);
@@ -528,6 +527,7 @@ impl Member {
         snapshots.hand_over(core, actions);
         self.carry_out_actions();
         self.snapshots.request_peer_snapshot(&self.core, &mut self.actions);
+        self.repair_from_peers.run_periodic_tasks(&self.core);
     }
 
     /// Runs after every input: applies entries, requests read indexes, answers confirmed reads, and

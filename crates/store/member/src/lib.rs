@@ -28,11 +28,13 @@
 //! | `backup_and_restore` | reads a backup from a member, and founds a member from one |
 //! | [`budgets`] | what clients may hold: unread answers, logins, idle connections |
 //! | [`recipes`] | locks and elections, which clients build from several requests |
+//! | [`calls`] | admission, and the calls that are more than one request: locks, logins, status, backups |
 
 mod action_queue;
 mod api;
 mod backup_and_restore;
 pub mod budgets;
+pub mod calls;
 mod codec;
 mod config;
 mod consensus;
@@ -82,6 +84,8 @@ pub use consensus::log_journal::{Entry, EntryKind};
 pub use features::membership::admission::{Admission, Standing};
 pub use features::membership::first_start_check::FirstStartMessage;
 pub use member::Member;
+#[doc(hidden)]
+pub use member::OpenStreams;
 pub use recovery::{
     NothingLeft, Peers, Recovery, RecoveryError, RecoveryPreview, Remedy, StartFrom,
 };

@@ -6,7 +6,7 @@ use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 
 /// etcdctl and etcd's alerts divide by the size, so an empty store must not report 0.
-const MIN_DB_SIZE: u64 = 4096;
+pub(crate) const MIN_DB_SIZE: u64 = 4096;
 
 /// A member's Raft state, and the state of its store.
 #[derive(Clone, Debug)]
@@ -17,7 +17,6 @@ pub(crate) struct MemberStatus {
     /// `None` until the member has caught up since its start.
     pub(crate) revision: Option<Revision>,
     pub(crate) leader: Option<NodeId>,
-    pub(crate) last_index: LogIndex,
     pub(crate) commit: LogIndex,
     pub(crate) applied: LogIndex,
     pub(crate) is_learner: bool,
@@ -71,7 +70,6 @@ impl MemberStatus {
             term: view.durable.term,
             revision: member.revision(),
             leader: view.leader,
-            last_index: view.log.last_index(),
             commit: view.commit,
             applied: member.applied(),
             is_learner: !view.configuration.is_voter(view.id),

@@ -57,6 +57,8 @@ pub enum Error {
     TransferTimedOut,
     /// The request timed out. A write may still take effect, now or later.
     TimedOut,
+    /// The member is a learner, and admits only serializable reads.
+    Learner,
 }
 
 impl Error {
@@ -83,6 +85,7 @@ impl Error {
             | Error::TooManyLearners
             | Error::NotLearner
             | Error::LearnerNotReady
+            | Error::Learner
             | Error::BadTransferee => true,
             Error::AnswerTooLarge { took_effect } => !took_effect,
             Error::TimedOut | Error::TransferTimedOut => false,
@@ -157,6 +160,7 @@ impl fmt::Display for Error {
                 f.write_str("etcdserver: request timed out, leader transfer took too long")
             }
             Error::TimedOut => f.write_str("etcdserver: request timed out"),
+            Error::Learner => f.write_str("etcdserver: rpc not supported for learner"),
         }
     }
 }

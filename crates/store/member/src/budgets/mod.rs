@@ -3,12 +3,14 @@
 //! None of this touches the replicated state, so members may decide differently. The driver knows
 //! its clients: it reports what they hold, and carries the decisions out.
 
+mod answer_queue;
 mod answer_sizes;
 mod idle_connections;
 mod login_queue;
 mod unread_answers;
 
+pub use answer_queue::{AnswerQueue, Turn};
 pub use answer_sizes::{answer_bytes, expected_answer_bytes};
 pub use idle_connections::{OpenConnection, connection_to_evict};
 pub use login_queue::LoginQueue;
-pub use unread_answers::{AnswerBudget, CHECK_INTERVAL_NS, Holding};
+pub use unread_answers::{AnswerBudget, CHECK_INTERVAL_NS, Holding, dropped_answer};

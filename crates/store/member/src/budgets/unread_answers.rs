@@ -11,6 +11,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use crate::api::error::Error;
+
 /// How often a driver [notes](AnswerBudget::note_sent) what its clients have read.
 pub const CHECK_INTERVAL_NS: u64 = 100_000_000;
 /// A client keeps up if it would read all that it holds within this time.
@@ -21,8 +23,8 @@ const MAX_LAG_NS: u64 = 1_000_000_000;
 const URGENT_LAG_NS: u64 = 300_000_000;
 /// What each client may hold even if the budget is used up. Its socket buffers as much.
 const ALLOWANCE_BYTES: u64 = 256 << 10;
-/// An answer counts as expected up to twice its reservation, and this much more.
-const SLACK_BYTES: u64 = 16 << 10;
+/// An answer counts as expected up to twice its reservation, and this part of the allowance more.
+const SLACK_DIVISOR: u64 = 16;
 
 /// What a client holds memory for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +41,7 @@ pub enum Holding {
 #[derive(Debug)]
 pub struct AnswerBudget<C> {
     max_bytes: u64,
+    allowance_bytes: u64,
     held_bytes: u64,
     /// Only those that hold something.
     holders: BTreeMap<C, Holder>,
@@ -59,7 +62,13 @@ impl<C: Copy + Ord> AnswerBudget<C> {
     /// A budget of which nobody holds anything.
     #[must_use]
     pub fn new(max_bytes: u64) -> AnswerBudget<C> {
-        AnswerBudget { max_bytes, held_bytes: 0, holders: BTreeMap::new() }
+        AnswerBudget::with_allowance(max_bytes, ALLOWANCE_BYTES)
+    }
+
+    /// The same, with another amount that each client may hold even if the budget is used up.
+    #[must_use]
+    pub fn with_allowance(max_bytes: u64, allowance_bytes: u64) -> AnswerBudget<C> {
+        AnswerBudget { max_bytes, allowance_bytes, held_bytes: 0, holders: BTreeMap::new() }
     }
 
     /// Whether a request with an answer of this size may begin. One that `is_next` has no other
@@ -68,14 +77,15 @@ impl<C: Copy + Ord> AnswerBudget<C> {
     pub fn admits(&self, client: C, bytes: u64, is_next: bool) -> bool {
         let fits =
             self.held_bytes + bytes <= self.max_bytes || self.held_bytes <= self.max_bytes / 2;
-        is_next && fits || self.held_by(client) + bytes <= ALLOWANCE_BYTES
+        is_next && fits || self.held_by(client) + bytes <= self.allowance_bytes
     }
 
     /// Whether to keep an answer that has been built, once its reservation is removed. Writes that
     /// were applied after its estimate may have made it far larger.
     #[must_use]
     pub fn keeps(&self, client: C, reserved: u64, bytes: u64) -> bool {
-        bytes <= 2 * reserved + SLACK_BYTES || self.admits(client, bytes, true)
+        bytes <= 2 * reserved + self.allowance_bytes / SLACK_DIVISOR
+            || self.admits(client, bytes, true)
     }
 
     /// Whether to encode further events for a client. Its watches share them until then, and would
@@ -83,7 +93,7 @@ impl<C: Copy + Ord> AnswerBudget<C> {
     #[must_use]
     pub fn may_encode(&self, client: C) -> bool {
         self.held_bytes <= self.max_bytes
-            || self.holders.get(&client).is_none_or(|holder| holder.encoded < ALLOWANCE_BYTES)
+            || self.holders.get(&client).is_none_or(|holder| holder.encoded < self.allowance_bytes)
     }
 
     /// The order in which waiting requests go: first those of the clients that hold least, and of
@@ -91,6 +101,12 @@ impl<C: Copy + Ord> AnswerBudget<C> {
     #[must_use]
     pub fn rank(&self, client: C, bytes: u64) -> impl Ord + use<C> {
         (self.held_by(client), bytes)
+    }
+
+    /// All that the clients hold.
+    #[must_use]
+    pub fn held_bytes(&self) -> u64 {
+        self.held_bytes
     }
 
     /// All that a client holds.
@@ -167,4 +183,10 @@ impl<C: Copy + Ord> AnswerBudget<C> {
         }
         evicted
     }
+}
+
+/// What a client gets in place of an answer that is not [kept](AnswerBudget::keeps).
+#[must_use]
+pub fn dropped_answer(is_write: bool) -> Error {
+    if is_write { Error::AnswerTooLarge { took_effect: true } } else { Error::TooManyRequests }
 }

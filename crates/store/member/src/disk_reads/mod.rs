@@ -191,6 +191,32 @@ impl DiskReads {
     fn with<T>(&self, act: impl FnOnce(&mut Deferred) -> T) -> Option<T> {
         self.0.borrow_mut().as_mut().map(act)
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        let counts = self.with(|all| {
+            // The scrubbers never rest, so only the readers of clients count.
+            let Deferred {
+                shelves,
+                batches,
+                client_queue,
+                client_batches,
+                own_queue: _,
+                writing: _,
+                now: _,
+            } = all;
+            [
+                (
+                    "results of reads for clients",
+                    shelves.keys().filter(|it| it.is_of_clients()).count(),
+                ),
+                ("reads for clients", batches.keys().filter(|it| it.is_of_clients()).count()),
+                ("queued reads for clients", client_queue.len()),
+                ("threads that read for clients", *client_batches),
+            ]
+        });
+        counts.into_iter().flatten()
+    }
 }
 
 impl Deferred {

@@ -368,6 +368,29 @@ impl WatchStreams {
             actions.set_timer(Timer::Watches);
         }
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self, open: usize) -> [(&'static str, usize); 4] {
+        let WatchStreams {
+            watches,
+            deferred,
+            users,
+            ended,
+            lacked_by_part,
+            ready_at: _,
+            timer_runs: _,
+            progress_sent_at: _,
+        } = self;
+        [
+            (
+                "closed streams of watches",
+                (watches.stream_count() + ended.len()).saturating_sub(open),
+            ),
+            ("users of closed streams", users.len().saturating_sub(open)),
+            ("deferred streams", deferred.len()),
+            ("reads that a long write lacks", lacked_by_part.iter().count()),
+        ]
+    }
 }
 
 /// Checks that a user may read the watched keys.

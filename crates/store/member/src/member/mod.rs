@@ -8,6 +8,7 @@ mod apply;
 mod authorization;
 mod deferred_reads;
 mod large_reads;
+mod leftovers;
 mod long_work_control;
 mod membership_and_transfer;
 mod on_snapshot_durable;
@@ -24,6 +25,7 @@ use quorate_raft::{Body, LogIndex, NodeId, Raft, RaftEvent, TimerKind};
 use quorate_vfs::Disk;
 
 use self::apply::BegunEntry;
+pub use self::leftovers::OpenStreams;
 use crate::action_queue::{Action, Actions};
 use crate::api::disk_reads::Reader;
 use crate::api::inputs_and_outputs::{

@@ -122,16 +122,22 @@ fn definite_result(result: Result<Response, Error>) -> Option<Result<ResponseBod
     match result {
         Ok(response) => Some(Ok(response.body)),
         Err(Error::Store(StoreError::LeaseNotFound)) => Some(Err(RecipeError::SessionExpired)),
-        Err(
-            Error::TimedOut
+        Err(error) if is_transient(error) => None,
+        Err(error) => Some(Err(RecipeError::Refused(error))),
+    }
+}
+
+/// Whether a recipe repeats a request after this error.
+pub(crate) fn is_transient(error: Error) -> bool {
+    matches!(
+        error,
+        Error::TimedOut
             | Error::TooManyRequests
             | Error::NoLeader
             | Error::NotLeader
             // The user has to be looked up again.
-            | Error::Auth(quorate_auth::Error::OldRevision),
-        ) => None,
-        Err(error) => Some(Err(RecipeError::Refused(error))),
-    }
+            | Error::Auth(quorate_auth::Error::OldRevision)
+    )
 }
 
 /// The first key that each range of a transaction has found.

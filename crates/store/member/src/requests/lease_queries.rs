@@ -150,4 +150,10 @@ impl ForwardedQueries {
         let numbers = Vec::from_iter(due.map(|(number, _)| *number));
         numbers.into_iter().filter_map(|number| Some((number, self.take(number)?))).collect()
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self) -> [(&'static str, usize); 2] {
+        let ForwardedQueries { next: _, waiting, bulk_renewals } = self;
+        [("forwarded lease queries", waiting.len()), ("forwarded renewals", *bulk_renewals)]
+    }
 }

@@ -51,4 +51,21 @@ impl PendingRequests {
     pub(crate) fn waiting(&self) -> usize {
         self.proposals.len() + self.reads.len() + self.scans.len() + self.transfers.len()
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        // Tickets and tokens outlast their requests, and have limits of their own.
+        let PendingRequests {
+            proposals,
+            reads,
+            scans,
+            transfers,
+            accepted_tickets: _,
+            tokens: _,
+            token_freshness: _,
+        } = self;
+        let own =
+            [("writes", proposals.len()), ("scans", scans.len()), ("transfers", transfers.len())];
+        own.into_iter().chain(reads.leftovers())
+    }
 }

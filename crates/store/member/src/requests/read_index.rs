@@ -232,6 +232,17 @@ impl Reads {
         self.forget_answered();
         expired
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self) -> [(&'static str, usize); 4] {
+        let Reads { next_id: _, sent, dropped: _, unsent, confirmed, bulk_renewals } = self;
+        [
+            ("requests for a read index", sent.len()),
+            ("unsent reads", unsent.len()),
+            ("confirmed reads", confirmed.iter().map(|(_, reads)| reads.len()).sum()),
+            ("bulk renewals", *bulk_renewals),
+        ]
+    }
 }
 
 #[cfg(test)]

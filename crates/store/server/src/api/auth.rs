@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use quorate_auth::{
-    Error as AuthError, Permission, Request as AuthRequest, Response as AuthResponse,
-};
+use quorate_auth::{Permission, Request as AuthRequest, Response as AuthResponse};
+use quorate_member::calls::{self, Token};
 use quorate_member::wire::Malformed;
-use quorate_member::{Error, Request as MemberRequest, ResponseBody};
+use quorate_member::{Request as MemberRequest, ResponseBody};
 use quorate_proto::authpb::Permission as Grant;
 use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::ResponseHeader;
@@ -18,9 +17,6 @@ use crate::credentials;
 use crate::member_channel::{CallAccount, Refusal};
 use crate::net::Signer;
 use crate::net::stubs::etcdserverpb::auth_server::Auth;
-
-/// How often a login compares the password again if users or roles change in the meantime.
-const MAX_LOGIN_ATTEMPTS: u32 = 8;
 
 #[derive(Clone)]
 pub(crate) struct AuthService {
@@ -74,12 +70,9 @@ impl AuthService {
         }
         let salt: [u8; 16] = rand::random();
         let cost = self.bcrypt_cost;
-        self.hashers.run(call, move || credentials::hash(&password, salt, cost)).await?
+        let hashed = self.hashers.run(call, move || credentials::hash(&password, salt, cost));
+        hashed.await.map_err(error_codes::from_call)?
     }
-}
-
-fn refused(error: AuthError) -> Status {
-    Refusal::Member(Error::Auth(error)).into()
 }
 
 #[tonic::async_trait]
@@ -91,35 +84,22 @@ impl Auth for AuthService {
         let caller = Caller { token: None, ..Caller::of(request.metadata()) };
         let call = request.extensions().get::<CallAccount>().cloned();
         let pb::AuthenticateRequest { name, password } = request.into_inner();
-        for _ in 0..MAX_LOGIN_ATTEMPTS {
-            let known = self.call_as(&caller, AuthRequest::Password { name: name.clone() }).await?;
-            let (header, AuthResponse::Password { hash, revision: checked }) = known else {
-                unreachable!("a password is answered with its hash")
-            };
-            let hash = hash.ok_or_else(|| refused(AuthError::AuthenticationFailed))?;
+        let matches = |hash: String| {
             let password = password.clone();
-            let verify = move || credentials::verify(&password, &hash);
-            if !self.hashers.run(call.as_ref(), verify).await? {
-                return Err(refused(AuthError::AuthenticationFailed));
+            self.hashers.run(call.as_ref(), move || credentials::verify(&password, &hash))
+        };
+        let nonce = self.signer.is_none().then(|| format!("{:016x}", rand::random::<u64>()));
+        let mut driver = self.api.driver(caller);
+        let login = calls::authenticate(&mut driver, name.clone(), nonce, matches).await;
+        let (header, token) = login.map_err(error_codes::from_call)?;
+        let token = match token {
+            Token::Issued(token) => token,
+            Token::ToSign(revision) => {
+                self.signer.as_ref().expect("others give a nonce").sign(&name, revision)?
             }
-            if let Some(signer) = &self.signer {
-                let (header, token) = (Some(header), signer.sign(&name, checked)?);
-                return Ok(Response::new(pb::AuthenticateResponse { header, token }));
-            }
-            let nonce = format!("{:016x}", rand::random::<u64>());
-            let login = AuthRequest::Authenticate { name: name.clone(), checked, nonce };
-            match self.call_as(&caller, login).await {
-                Ok((header, AuthResponse::Token(token))) => {
-                    let header = Some(header);
-                    return Ok(Response::new(pb::AuthenticateResponse { header, token }));
-                }
-                Ok((_, other)) => unreachable!("a login is answered with {other:?}"),
-                // The users or roles have changed since the password was looked up.
-                Err(Refusal::Member(Error::Auth(AuthError::OldRevision))) => {}
-                Err(refusal) => return Err(refusal.into()),
-            }
-        }
-        Err(refused(AuthError::OldRevision))
+        };
+        let header = Some(self.api.header_of(header));
+        Ok(Response::new(pb::AuthenticateResponse { header, token }))
     }
 
     async fn auth_status(

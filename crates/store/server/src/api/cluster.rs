@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use quorate_member::{Error, KnownMember, MembersRequest, Request as MemberRequest, ResponseBody};
+use quorate_member::{
+    Error, KnownMember, MembersRequest, Request as MemberRequest, ResponseBody, calls,
+};
 use quorate_proto::etcdserverpb as pb;
 use quorate_raft::NodeId;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, Privilege, wrong_kind};
+use super::error_codes::from_call;
+use super::{Api, Caller, wrong_kind};
 use crate::member_channel::Refusal;
 use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
 use crate::options::Url;
@@ -74,13 +77,14 @@ impl Cluster for ClusterService {
         &self,
         request: Request<pb::MemberListRequest>,
     ) -> Result<Response<pb::MemberListResponse>, Status> {
-        match request.get_ref().linearizable {
-            true => drop(self.call(request.metadata(), MembersRequest::List).await?),
-            false if *self.0.is_learner.borrow() => return Err(Refusal::Learner.into()),
-            false => {
-                self.0.authorize(&Caller::of(request.metadata()), Privilege::Diagnosis).await?
-            }
+        if !request.get_ref().linearizable {
+            let mut driver = self.0.driver(Caller::of(request.metadata()));
+            let (header, members) = calls::local_members(&mut driver).await.map_err(from_call)?;
+            let header = Some(self.0.header_of(header));
+            let members = members.into_iter().map(to_wire).collect();
+            return Ok(Response::new(pb::MemberListResponse { header, members }));
         }
+        self.call(request.metadata(), MembersRequest::List).await?;
         let (header, status) = self.0.member_status().await?;
         let members = status.members.into_iter().chain(status.newcomer).map(to_wire).collect();
         Ok(Response::new(pb::MemberListResponse { header: Some(header), members }))

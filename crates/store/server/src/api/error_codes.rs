@@ -2,6 +2,7 @@
 
 use quorate_auth::Error as AuthError;
 use quorate_member::Error;
+use quorate_member::calls::{CallError, Progress};
 use quorate_member::wire::Malformed;
 use quorate_mvcc::Error as StoreError;
 use tonic::{Code, Status};
@@ -19,10 +20,28 @@ fn from_refusal(refusal: Refusal) -> Status {
         Refusal::Member(error) => Status::new(code(error), error.to_string()),
         Refusal::Overloaded => from_refusal(Refusal::Member(Error::TooManyRequests)),
         Refusal::Stopped => Status::unavailable("etcdserver: server stopped"),
-        Refusal::Learner => {
-            Status::failed_precondition("etcdserver: rpc not supported for learner")
-        }
     }
+}
+
+pub(super) fn from_call(error: CallError) -> Status {
+    match error {
+        CallError::Refused(error) => from_refusal(Refusal::Member(error)),
+        CallError::Interrupted => from_refusal(Refusal::Stopped),
+        CallError::Recipe(error) => Status::unknown(error.to_string()),
+        CallError::Starting(progress) => not_caught_up(progress),
+    }
+}
+
+/// What an operator wants to know of a starting member is in its refusal.
+fn not_caught_up(progress: Progress) -> Status {
+    let Progress { term, leader, last_index, commit, applied } = progress;
+    let leader = leader.map_or("no leader".to_owned(), |id| format!("the leader {:x}", id.0));
+    // etcdctl would retry `Unavailable` until its deadline, and show only that.
+    Status::failed_precondition(format!(
+        "{}. It has {leader} in term {term}, and entries up to {last_index}, of which {commit} are \
+         known to be committed and {applied} are applied",
+        Error::NotCaughtUp
+    ))
 }
 
 pub(super) fn from_malformed(malformed: Malformed) -> Status {
@@ -56,6 +75,7 @@ fn code(error: Error) -> Code {
         | Error::NotEnoughStarted
         | Error::TooManyLearners
         | Error::NotLearner
+        | Error::Learner
         | Error::LearnerNotReady => Code::FailedPrecondition,
         // `Error` is non-exhaustive.
         _ => Code::Unknown,

@@ -1,5 +1,6 @@
 //! The KV service: reads, writes, transactions, compactions.
 
+use quorate_member::calls::Cleanup;
 use quorate_member::{Request as MemberRequest, ResponseBody, wire};
 use quorate_mvcc::{CompactRequest, Error as StoreError, Revision};
 use quorate_proto::etcdserverpb as pb;
@@ -9,7 +10,7 @@ use tonic::{Request, Response, Status};
 
 use super::large_range::PendingList;
 use super::{Api, Caller, error_codes, kv_responses, range_stream, wrong_kind};
-use crate::member_channel::{CallAccount, Cleanup};
+use crate::member_channel::CallAccount;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
 use crate::slow_log::RequestTimer;
 

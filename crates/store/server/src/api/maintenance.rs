@@ -1,17 +1,17 @@
 //! The Maintenance service: alarms, the member's status, hashes, backups, and the transfer of
 //! leadership.
 
-use quorate_member::{AlarmRequest, Error, Request as MemberRequest, ResponseBody, alarms};
+use quorate_member::{AlarmRequest, Error, Request as MemberRequest, ResponseBody, alarms, calls};
 use quorate_mvcc::Revision;
 use quorate_proto::etcdserverpb as pb;
 use quorate_raft::NodeId;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
+use super::error_codes::from_call;
 use super::{Api, Caller, Privilege, backup, error_codes, wrong_kind};
 use crate::ETCD_VERSION;
-use crate::member_channel::Cleanup;
-use crate::member_status::MemberStatus;
+use crate::member_status::MIN_DB_SIZE;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
 #[derive(Clone, Debug)]
@@ -30,10 +30,9 @@ impl Maintenance for MaintenanceService {
         request: Request<pb::SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let caller = Caller::of(request.metadata());
-        self.api.authorize(&caller, Privilege::Root).await?;
-        let start = self.api.member.begin_backup(caller.token).await?;
-        let (mut header, _) = self.api.member_status().await?;
-        header.revision = start.history.through().0;
+        let begun = calls::backup(&mut self.api.driver(caller.clone())).await;
+        let (header, start) = begun.map_err(from_call)?;
+        let header = self.api.header_of(header);
         let api = self.api.clone();
         let call = request.extensions().get().cloned();
         let send = |answers| backup::send(api, start, header, answers, call);
@@ -65,16 +64,13 @@ impl Maintenance for MaintenanceService {
         }
     }
 
-    /// As in etcd, every user who is logged in may ask for the status.
     async fn status(
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
-        self.api.authorize(&Caller::of(request.metadata()), Privilege::Diagnosis).await?;
-        let (header, status) = self.api.member_status().await?;
-        if status.revision.is_none() {
-            return Err(not_caught_up(&status));
-        }
+        let mut driver = self.api.driver(Caller::of(request.metadata()));
+        let (header, status) = calls::status(&mut driver).await.map_err(from_call)?;
+        let db_size = to_wire(status.taken_bytes.max(MIN_DB_SIZE));
         let mut errors: Vec<String> = status
             .alarms
             .iter()
@@ -83,37 +79,32 @@ impl Maintenance for MaintenanceService {
                 format!("memberID:{} alarm:{}", alarm.member_id, alarm.alarm().as_str_name())
             })
             .collect();
-        if status.leader.is_none() {
+        if status.progress.leader.is_none() {
             errors.push(Error::NoLeader.to_string());
         }
         Ok(Response::new(pb::StatusResponse {
-            header: Some(header),
+            header: Some(self.api.header_of(header)),
             storage_version: ETCD_VERSION.to_owned(),
             version: ETCD_VERSION.to_owned(),
-            db_size: to_wire(status.db_size),
+            db_size,
             // No defragmentation would make room under the quota.
-            db_size_in_use: to_wire(status.db_size),
+            db_size_in_use: db_size,
             db_size_quota: to_wire(self.quota_bytes.unwrap_or(0)),
-            leader: status.leader.map_or(0, |leader| leader.0),
-            raft_index: status.commit.0,
-            raft_term: status.term.0,
-            raft_applied_index: status.applied.0,
+            leader: status.progress.leader.map_or(0, |leader| leader.0),
+            raft_index: status.progress.commit.0,
+            raft_term: status.progress.term.0,
+            raft_applied_index: status.progress.applied.0,
             errors,
             is_learner: status.is_learner,
         }))
     }
 
-    /// Members free most unused space in the background. This frees the rest, and responds only
-    /// then, so that a NOSPACE alarm which is disarmed next does not return.
     async fn defragment(
         &self,
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
-        self.api.authorize(&Caller::of(request.metadata()), Privilege::Root).await?;
-        // A linearizable read makes this member apply any compaction that another one has
-        // acknowledged. Without a leader the read fails at once.
-        let _ = self.api.can_read(false).await;
-        self.api.member.clean_up(Cleanup::Defragmentation).await?;
+        let mut driver = self.api.driver(Caller::of(request.metadata()));
+        calls::defragment(&mut driver).await.map_err(from_call)?;
         Ok(Response::new(pb::DefragmentResponse::default()))
     }
 
@@ -156,20 +147,6 @@ impl Maintenance for MaintenanceService {
             self.api.call(&metadata, MemberRequest::TransferLeadership(target)).await?;
         Ok(Response::new(pb::MoveLeaderResponse { header: Some(header) }))
     }
-}
-
-/// A status has to have a revision, and clients would take 0 for one that has gone back. So what an
-/// operator wants to know of a starting member is in its refusal.
-fn not_caught_up(status: &MemberStatus) -> Status {
-    let MemberStatus { term, last_index, commit, applied, .. } = status;
-    let leader =
-        status.leader.map_or("no leader".to_owned(), |id| format!("the leader {:x}", id.0));
-    // etcdctl would retry `Unavailable` until its deadline, and show only that.
-    Status::failed_precondition(format!(
-        "{}. It has {leader} in term {term}, and entries up to {last_index}, of which {commit} are \
-         known to be committed and {applied} are applied",
-        Error::NotCaughtUp
-    ))
 }
 
 /// No store takes 2^63 bytes.

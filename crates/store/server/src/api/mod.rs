@@ -1,10 +1,11 @@
 //! etcd's v3 API, with a file for each service.
 //!
 //! The services translate between gRPC's messages and statuses and the member's types; the member
-//! decides the results. Every request goes through [`Api`].
+//! and its [`calls`] decide the results. Every request goes through [`Api`].
 
 pub(crate) mod auth;
 mod backup;
+mod call_driver;
 pub(crate) mod cluster;
 pub(crate) mod concurrency;
 mod error_codes;
@@ -24,10 +25,8 @@ pub(crate) mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use quorate_auth::Error as AuthError;
-use quorate_member::{Error, Privilege, Request, Response, ResponseBody};
-use quorate_mvcc::RangeRequest;
+use quorate_member::calls::{self, CallError, Header, Readiness};
+use quorate_member::{Error, Privilege, Request, ResponseBody};
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio::sync::mpsc;
 use tokio::sync::watch::Receiver;
@@ -36,6 +35,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
+use self::call_driver::CallDriver;
 use self::large_range::ListBudget;
 pub(crate) use self::pending_request::PendingRequest;
 use self::pending_request::RequestStage;
@@ -64,10 +64,7 @@ pub(crate) struct Api {
     metrics: Metrics,
     lists: Arc<ListBudget>,
     cluster_id: u64,
-    /// Whether the member knows a leader.
-    has_leader: Receiver<bool>,
-    /// Whether the member is still a learner.
-    is_learner: Receiver<bool>,
+    readiness: Receiver<Readiness>,
     /// How long a request waits for a leader.
     request_timeout: Duration,
     /// How long a stream that needs a leader continues without one. A change of leaders takes less
@@ -119,7 +116,7 @@ impl Api {
     pub(crate) fn new(
         (member, metrics): (MemberHandle, Metrics),
         cluster_id: u64,
-        (has_leader, is_learner): (Receiver<bool>, Receiver<bool>),
+        readiness: Receiver<Readiness>,
         (request_timeout, leaderless_timeout): (Duration, Duration),
         lists: ListBudget,
     ) -> Api {
@@ -128,8 +125,7 @@ impl Api {
             metrics,
             lists: Arc::new(lists),
             cluster_id,
-            has_leader,
-            is_learner,
+            readiness,
             request_timeout,
             leaderless_timeout,
         }
@@ -175,15 +171,17 @@ impl Api {
         scan_sender: ScanSender,
     ) -> PendingRequest {
         let metrics = (!request.is_read_only()).then(|| self.metrics.clone());
-        let knows_leader = *self.has_leader.borrow();
-        let stage = if knows_leader {
-            RequestStage::Enqueued(self.enqueue(caller, request, scan_sender))
-        } else {
-            let api = self.clone();
-            RequestStage::AwaitsLeader(Box::pin(async move {
-                api.wait_for_leader(&caller, request.is_serializable()).await?;
-                Ok(api.enqueue(caller, request, scan_sender))
-            }))
+        let is_serializable = request.is_serializable();
+        let stage = match self.readiness().admit_at_once(is_serializable, caller.needs_leader) {
+            Some(Ok(())) => RequestStage::Enqueued(self.enqueue(caller, request, scan_sender)),
+            Some(Err(refusal)) => RequestStage::Enqueued(Err(Refusal::Member(refusal))),
+            None => {
+                let api = self.clone();
+                RequestStage::AwaitsLeader(Box::pin(async move {
+                    api.admit(&caller, is_serializable).await?;
+                    Ok(api.enqueue(caller, request, scan_sender))
+                }))
+            }
         };
         PendingRequest { stage, metrics, cluster_id: self.cluster_id }
     }
@@ -194,47 +192,32 @@ impl Api {
         request: Request,
         scan_sender: ScanSender,
     ) -> Result<PendingResponse, Refusal> {
-        if *self.is_learner.borrow() && !request.is_serializable() {
-            return Err(Refusal::Learner);
-        }
         let call = caller.call.take();
         self.member.send_with(caller.into_token(), request, scan_sender, call)
     }
 
-    fn header_of(&self, answer: &Response) -> ResponseHeader {
-        pending_request::header_of(self.cluster_id, answer)
+    fn readiness(&self) -> Readiness {
+        *self.readiness.borrow()
     }
 
-    /// Waits for a leader, since clients do not retry after `NoLeader`, and elections are usually
-    /// short.
-    async fn wait_for_leader(&self, caller: &Caller, is_serializable: bool) -> Result<(), Refusal> {
-        if caller.needs_leader {
-            return Err(Refusal::Member(Error::NoLeader));
-        }
-        if is_serializable {
-            return Ok(());
-        }
-        match timeout(
-            self.request_timeout,
-            self.has_leader.clone().wait_for(|has_leader| *has_leader),
-        )
-        .await
-        {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(Refusal::Stopped),
-            Err(_) => Err(Refusal::Member(Error::TimedOut)),
-        }
+    /// Connects one of the member's [`calls`] to this server.
+    fn driver(&self, caller: Caller) -> CallDriver {
+        CallDriver::new(self.clone(), caller)
+    }
+
+    async fn admit(&self, caller: &Caller, is_serializable: bool) -> Result<(), Refusal> {
+        calls::admit(&mut self.driver(caller.clone()), is_serializable).await.map_err(to_refusal)
     }
 
     /// Waits until there has been no leader for `leaderless_timeout`.
     async fn leaderless(&self) {
-        let mut has_leader = self.has_leader.clone();
+        let mut readiness = self.readiness.clone();
         loop {
             // If the sender is gone, the member has ended, which ends its streams as well.
-            if has_leader.wait_for(|has_leader| !*has_leader).await.is_err() {
+            if readiness.wait_for(|now| !now.has_leader).await.is_err() {
                 return std::future::pending().await;
             }
-            let found = async { has_leader.wait_for(|has_leader| *has_leader).await.is_ok() };
+            let found = async { readiness.wait_for(|now| now.has_leader).await.is_ok() };
             match timeout(self.leaderless_timeout, found).await {
                 Ok(true) => {}
                 // It has ended without a leader, which the first wait would accept at once.
@@ -257,7 +240,7 @@ impl Api {
     {
         let (answers, stream) = mpsc::channel(STREAM_QUEUE_CAPACITY);
         let (api, served) = (self.clone(), serve(answers.clone()));
-        let is_refused = needs_leader && !*self.has_leader.borrow();
+        let is_refused = self.readiness().check_leader(needs_leader).is_err();
         tokio::spawn(async move {
             let ended = tokio::select! {
                 () = async {}, if is_refused => Err(Refusal::Member(Error::NoLeader).into()),
@@ -278,58 +261,21 @@ impl Api {
 
     /// Waits until the member has ended.
     async fn ended(&self) {
-        let _ = self.has_leader.clone().wait_for(|_| false).await;
+        let _ = self.readiness.clone().wait_for(|_| false).await;
     }
 
     async fn open_stream(&self, call: Option<&CallAccount>) -> Result<WatchStream, Refusal> {
         self.member.open_stream(call).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
-    /// Checks the caller's privilege for a request that the server answers itself. Works without a
-    /// quorum, once the member has caught up.
     async fn authorize(&self, caller: &Caller, needs: Privilege) -> Result<(), Refusal> {
-        if caller.needs_leader && !*self.has_leader.borrow() {
-            return Err(Refusal::Member(Error::NoLeader));
-        }
-        let check = || async {
-            let verdict = self.member.authorize(caller.clone().into_token(), needs).await;
-            verdict.map_err(|MemberStopped| Refusal::Stopped)
-        };
-        let mut verdict = check().await?;
-        let is_starting = verdict == Some(Err(Error::NotCaughtUp));
-        if is_starting && needs != Privilege::Diagnosis {
-            // The verdict names the cause better than a timeout does.
-            let _ = self.wait_for_leader(caller, false).await;
-        }
-        if is_starting || verdict.is_none() {
-            // A linearizable read waits for the entries that this member lacks, such as the token's.
-            let _ = self.can_read(false).await;
-            verdict = check().await?;
-        }
-        verdict.unwrap_or(Err(Error::Auth(AuthError::InvalidToken))).map_err(Refusal::Member)
+        calls::authorize(&mut self.driver(caller.clone()), needs).await.map_err(to_refusal)
     }
 
-    /// Checks that the member, which may be a learner, can read its store. A refusal because of a
-    /// missing login or an alarm counts as success.
+    /// See [`calls::can_read`].
     pub(crate) async fn can_read(&self, serializable: bool) -> Result<(), String> {
-        let range = RangeRequest {
-            key: Bytes::from_static(b"health"),
-            limit: 1,
-            serializable,
-            ..RangeRequest::default()
-        };
-        let read = async {
-            if !serializable && !*self.has_leader.borrow() {
-                return Err(Refusal::Member(Error::NoLeader));
-            }
-            self.member.send(None, Request::Range(range))?.answer().await
-        };
-        match read.await {
-            Ok(_) | Err(Refusal::Member(Error::Auth(AuthError::UserEmpty) | Error::Corrupt)) => {
-                Ok(())
-            }
-            Err(refusal) => Err(Status::from(refusal).message().to_owned()),
-        }
+        let read = calls::can_read(&mut self.driver(Caller::default()), serializable).await;
+        read.map_err(|error| error_codes::from_call(error).message().to_owned())
     }
 
     /// The member's state, with a header for answers that do not come from the member. Its
@@ -342,6 +288,19 @@ impl Api {
 
     const fn header(&self, member_id: u64, raft_term: u64, revision: i64) -> ResponseHeader {
         ResponseHeader { cluster_id: self.cluster_id, member_id, revision, raft_term }
+    }
+
+    const fn header_of(&self, header: Header) -> ResponseHeader {
+        self.header(header.member.0, header.term.0, header.revision.0)
+    }
+}
+
+/// The error of a call that is no lock's, no election's and no status.
+fn to_refusal(error: CallError) -> Refusal {
+    match error {
+        CallError::Refused(error) => Refusal::Member(error),
+        CallError::Interrupted => Refusal::Stopped,
+        CallError::Recipe(_) | CallError::Starting(_) => unreachable!("{error:?} is no refusal"),
     }
 }
 

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_member::Error;
 use quorate_member::budgets::LoginQueue;
+use quorate_member::calls::{CallError, CallResult};
 use tokio::sync::oneshot;
-use tonic::Status;
 
-use crate::member_channel::{CallAccount, ConnectionId, Refusal};
+use crate::member_channel::{CallAccount, ConnectionId};
 use crate::mutex::lock;
 
 /// One thread gets through so many logins in about twenty seconds.
@@ -40,15 +40,16 @@ impl PasswordHashers {
         self: &Arc<Self>,
         call: Option<&CallAccount>,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Status> {
+    ) -> CallResult<T> {
         let turn = self.enqueue(call).await;
-        let turn = turn.map_err(|_| Refusal::Member(Error::TooManyRequests))?;
+        let turn = turn.map_err(|_| Error::TooManyRequests)?;
         let done = crate::net::spawn_blocking(move || {
             // A hash that has begun goes on even if its client leaves.
             let _turn = turn;
             work()
         });
-        done.await.map_err(|_| Status::internal("the task that hashes the password has failed"))
+        // The task is canceled only when the server stops.
+        done.await.map_err(|_| CallError::Interrupted)
     }
 
     /// The receiver fails if the login is refused.

@@ -51,7 +51,7 @@ impl PendingRequest {
     }
 }
 
-pub(super) fn header_of(cluster_id: u64, response: &Response) -> ResponseHeader {
+fn header_of(cluster_id: u64, response: &Response) -> ResponseHeader {
     let Response { member, term, body } = response;
     ResponseHeader {
         cluster_id,

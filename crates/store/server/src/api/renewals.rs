@@ -98,13 +98,7 @@ async fn forward(
         api.authorize(caller, Privilege::Login).await?;
     }
     if leases.iter().any(Option::is_some) {
-        let has_leader = *api.has_leader.borrow();
-        if !has_leader {
-            api.wait_for_leader(caller, false).await?;
-        }
-        if *api.is_learner.borrow() {
-            return Err(Refusal::Learner);
-        }
+        api.admit(caller, false).await?;
     }
     stream.renew(caller.clone().into_token(), leases).await
 }

@@ -45,9 +45,7 @@ impl Watch for WatchService {
         request: Request<Streaming<pb::WatchRequest>>,
     ) -> Result<Response<Responses>, Status> {
         let caller = Caller::of(request.metadata());
-        if caller.needs_leader && !*self.0.has_leader.borrow() {
-            return Err(Refusal::Member(Error::NoLeader).into());
-        }
+        self.0.readiness().check_leader(caller.needs_leader).map_err(Refusal::Member)?;
         let (api, stopped) = (self.0.clone(), |MemberStopped| Refusal::Stopped);
         let call = request.extensions().get::<CallAccount>().cloned();
         let stream = api.open_stream(call.as_ref()).await?;

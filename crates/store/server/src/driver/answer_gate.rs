@@ -1,53 +1,49 @@
-//! Holds requests back until the [budget](quorate_member::budgets::AnswerBudget) has memory for
-//! their answers, and charges the answers to their clients.
+//! Passes requests through the [`AnswerQueue`], and charges the answers to their clients.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_member::budgets::{CHECK_INTERVAL_NS, Holding, answer_bytes, expected_answer_bytes};
-use quorate_member::{Config, Error, Member, Response};
+use quorate_member::budgets::{
+    AnswerQueue, CHECK_INTERVAL_NS, Holding, Turn, answer_bytes, dropped_answer,
+    expected_answer_bytes,
+};
+use quorate_member::{Config, Error, Member, Response, Time};
 use tokio::time::Instant;
 
 use crate::member_channel::{
-    Accounts, CallAccount, Delivery, MIN_COUNTED_BYTES, Outbox, QueuedRequest, ThreadIndex,
+    Accounts, CallAccount, ConnectionId, Delivery, MIN_COUNTED_BYTES, Outbox, QueuedRequest,
+    ThreadIndex,
 };
+use crate::options::nanos;
 
 /// How often waiting requests try again. Memory is freed on other threads, far more often.
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 /// A larger read is streamed to a caller that can take it, within the budget of lists.
 const MAX_WHOLE_READ_BYTES: u64 = 64 << 10;
 
+type Waiting = (QueuedRequest, ThreadIndex);
+
 #[derive(Debug)]
 pub(crate) struct AnswerGate {
     accounts: Arc<Accounts>,
-    waiting: Vec<Waiting>,
-    max_waiting: usize,
+    queue: AnswerQueue<ConnectionId, Waiting>,
     max_answer_bytes: u64,
-    /// Less than a request's timeout, so that its client learns that it has had no effect.
-    max_wait: Duration,
+    /// The origin of the queue's times.
+    started: Instant,
     next_retry: Instant,
     next_check: Instant,
 }
 
-#[derive(Debug)]
-struct Waiting {
-    request: QueuedRequest,
-    thread: ThreadIndex,
-    call: CallAccount,
-    bytes: u64,
-    deadline: Instant,
-}
-
 impl AnswerGate {
     pub(crate) fn new(accounts: Arc<Accounts>, config: &Config) -> AnswerGate {
+        let now = Instant::now();
         AnswerGate {
             accounts,
-            waiting: Vec::new(),
-            max_waiting: config.max_waiting_requests,
+            queue: AnswerQueue::new(config),
             max_answer_bytes: config.max_answer_bytes,
-            max_wait: Duration::from_nanos(config.request_timeout_ns / 3 * 2),
-            next_retry: Instant::now(),
-            next_check: Instant::now(),
+            started: now,
+            next_retry: now,
+            next_check: now,
         }
     }
 
@@ -68,60 +64,39 @@ impl AnswerGate {
             None => self.max_answer_bytes,
         };
         let bytes = expected_answer_bytes(&request.request, member.store(), max_bytes);
-        if bytes < MIN_COUNTED_BYTES || self.reserve(call, bytes, self.waiting.is_empty()) {
+        if bytes < MIN_COUNTED_BYTES {
             return Some(request);
         }
-        let deadline = Instant::now() + self.max_wait;
-        let waiting = Waiting { call: call.clone(), request, thread, bytes, deadline };
-        if self.waiting.len() < self.max_waiting {
-            self.waiting.push(waiting);
-        } else {
-            waiting.refuse(outbox);
-        }
-        None
+        let client = call.connection();
+        let now = self.time(Instant::now());
+        let turn =
+            self.queue.admit(&mut self.accounts.budget(), client, bytes, (request, thread), now);
+        take_turn(turn?, outbox).map(|(request, _)| request)
     }
 
-    fn reserve(&self, call: &CallAccount, bytes: u64, is_next: bool) -> bool {
-        let is_admitted = self.accounts.budget().admits(call.connection(), bytes, is_next);
-        if is_admitted {
-            call.hold(Holding::Reserved, bytes);
-        }
-        is_admitted
+    fn time(&self, now: Instant) -> Time {
+        Time(nanos(now.saturating_duration_since(self.started)))
     }
 
     /// When [`AnswerGate::release`] has to be called at the latest.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        (!self.waiting.is_empty()).then_some(self.next_retry)
+        (self.queue.waiting() > 0).then_some(self.next_retry)
     }
 
     /// Checks the clients' pace, and returns the requests that may begin now.
-    pub(super) fn release(
-        &mut self,
-        now: Instant,
-        outbox: &mut Outbox,
-    ) -> Vec<(QueuedRequest, ThreadIndex)> {
+    pub(super) fn release(&mut self, now: Instant, outbox: &mut Outbox) -> Vec<Waiting> {
         if now >= self.next_check {
             self.next_check = now + Duration::from_nanos(CHECK_INTERVAL_NS);
-            self.accounts.check_readers(!self.waiting.is_empty());
+            self.accounts.check_readers(self.queue.waiting() > 0);
         }
         if self.deadline().is_none_or(|deadline| now < deadline) {
             return Vec::new();
         }
         self.next_retry = now + RETRY_INTERVAL;
-        self.waiting.retain(|waiting| !waiting.request.answer.is_closed());
-        let budget = self.accounts.budget();
-        self.waiting.sort_by_cached_key(|it| budget.rank(it.call.connection(), it.bytes));
-        drop(budget);
-        let mut released = Vec::new();
-        for waiting in std::mem::take(&mut self.waiting) {
-            if now >= waiting.deadline {
-                waiting.refuse(outbox);
-            } else if self.reserve(&waiting.call, waiting.bytes, self.waiting.is_empty()) {
-                released.push((waiting.request, waiting.thread));
-            } else {
-                self.waiting.push(waiting);
-            }
-        }
+        self.queue.drop_abandoned(|(request, _)| request.answer.is_closed());
+        let now = self.time(now);
+        let turns = self.queue.release(&mut self.accounts.budget(), now);
+        let released = turns.into_iter().filter_map(|turn| take_turn(turn, outbox)).collect();
         outbox.send();
         released
     }
@@ -139,18 +114,23 @@ impl AnswerGate {
             return answer;
         }
         if !self.accounts.budget().keeps(call.connection(), reserved, bytes) {
-            return Err(match is_write {
-                true => Error::AnswerTooLarge { took_effect: true },
-                false => Error::TooManyRequests,
-            });
+            return Err(dropped_answer(is_write));
         }
         call.hold(Holding::Unread, bytes);
         answer
     }
 }
 
-impl Waiting {
-    fn refuse(self, outbox: &mut Outbox) {
-        outbox.add(self.thread, Delivery::Answer(self.request.answer, Err(Error::TooManyRequests)));
+/// Returns the request if it begins.
+fn take_turn(turn: Turn<Waiting>, outbox: &mut Outbox) -> Option<Waiting> {
+    match turn {
+        Turn::Begin { request: (request, thread), reserved } => {
+            request.call.as_ref().expect("only a call's request waits").adopt_reservation(reserved);
+            Some((request, thread))
+        }
+        Turn::Refuse((request, thread)) => {
+            outbox.add(thread, Delivery::Answer(request.answer, Err(Error::TooManyRequests)));
+            None
+        }
     }
 }

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use quorate_member::calls::Readiness;
 use quorate_member::{Alarm, AlarmKind, Health, Member};
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 use quorate_wal::UNKNOWN_LAST_INDEX;
@@ -29,10 +30,8 @@ pub(crate) struct EventLogger {
     not_ready: (NotReadyReason, Option<Instant>),
     /// Becomes true once the member serves clients.
     pub(crate) ready: watch::Sender<bool>,
-    /// Whether the member knows a leader, and can follow it.
-    pub(crate) has_leader: watch::Sender<bool>,
-    /// Whether the member is a learner.
-    pub(crate) is_learner: watch::Sender<bool>,
+    /// What clients are admitted by.
+    pub(crate) readiness: watch::Sender<Readiness>,
     leadership: Leadership,
     snapshot: LogIndex,
     applied: LogIndex,
@@ -115,8 +114,7 @@ impl EventLogger {
             not_ready_log_delay: 2 * election_timeout,
             not_ready: (NotReadyReason::of(member), Some(Instant::now())),
             ready: watch::Sender::new(false),
-            has_leader: watch::Sender::new(false),
-            is_learner: watch::Sender::new(false),
+            readiness: watch::Sender::default(),
             leadership: Leadership::Nobody,
             snapshot: view.snapshot.index,
             applied: member.applied(),
@@ -137,17 +135,11 @@ impl EventLogger {
     pub(crate) fn observe(&mut self, member: &Member, now: Instant) {
         self.log_stalled_disk(member);
         self.log_leader(member);
-        // Clients leave a member without a leader. Those of a follower whose disk hangs have to as
-        // well, or they would lose their leases.
-        let has_leader = match self.leadership {
-            Leadership::Nobody => false,
-            Leadership::Itself(_) => true,
-            Leadership::Other(..) => !self.is_disk_stalled,
-        };
-        if has_leader != *self.has_leader.borrow() {
-            self.has_leader.send_replace(has_leader);
-        }
         self.log_vote(member);
+        let readiness = member.readiness();
+        if readiness != *self.readiness.borrow() {
+            self.readiness.send_replace(readiness);
+        }
         self.log_readiness(member, now);
         self.log_snapshot(member);
         self.log_recovered_log(member);
@@ -226,10 +218,8 @@ impl EventLogger {
     }
 
     fn log_vote(&mut self, member: &Member) {
-        let view = member.view();
-        let is_learner = view.configuration.learners.contains(&view.id);
-        if is_learner != *self.is_learner.borrow() {
-            self.is_learner.send_replace(is_learner);
+        let is_learner = member.readiness().is_learner;
+        if is_learner != self.readiness.borrow().is_learner {
             match is_learner {
                 true => info!("is a learner: it has no vote until somebody promotes it"),
                 false => info!("is a voting member"),

@@ -13,7 +13,6 @@
 //! time of a lone write after a burst. Merging appends without a wait gains at most a fifth.
 
 pub(crate) mod answer_gate;
-mod compaction_waiters;
 pub(crate) mod disk_reads;
 pub(crate) mod disk_thread;
 pub(crate) mod event_logger;
@@ -23,6 +22,7 @@ pub(crate) mod timers;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use quorate_member::calls::SpaceWaiters;
 use quorate_member::{
     Error, HaltReason, Input, Member, Output, Reader, RenewalRequest, RequestToken, Response,
     StreamRequest, Timer,
@@ -33,7 +33,6 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use self::answer_gate::AnswerGate;
-use self::compaction_waiters::CompactionWaiters;
 use self::disk_reads::{ClientStep, ReadThreads};
 use self::disk_thread::{DiskBatch, DiskQueues};
 use self::event_logger::EventLogger;
@@ -44,7 +43,6 @@ use crate::member_channel::{
     CallAccount, Delivery, DriverEvent, Inbox, InboxMessage, Outbox, QueuedRequest, RenewalSender,
     ScanSender, ThreadIndex, WatchSender,
 };
-use crate::member_status::MemberStatus;
 use crate::net::Clock;
 use crate::peer::Links;
 use crate::slow_log::LongSteps;
@@ -82,7 +80,7 @@ pub(crate) struct WaitingClients {
     for_leader: Vec<(QueuedRequest, ThreadIndex)>,
     /// Requests that have left the inbox, and that the member has not seen yet.
     for_turn: VecDeque<(QueuedRequest, ThreadIndex)>,
-    cleanups: CompactionWaiters,
+    cleanups: SpaceWaiters<oneshot::Sender<()>>,
     /// The open streams of renewals.
     renewals: BTreeMap<StreamId, RenewalSender>,
     /// The steps of lists and backups that wait for the disk, by the numbers of their reads.
@@ -255,7 +253,11 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
             !is_abandoned
         });
         self.step(Input::Timer(timer))?;
-        self.waiting.cleanups.answer(&mut self.member);
+        for client in self.waiting.cleanups.take_done(&mut self.member, oneshot::Sender::is_closed)
+        {
+            // The client may be gone.
+            let _ = client.send(());
+        }
         Ok(())
     }
 
@@ -269,13 +271,7 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
             DriverEvent::RenewalsOpened(stream, sender) => {
                 self.waiting.renewals.insert(stream, sender);
             }
-            DriverEvent::Status(answer) => {
-                // The receiver may be gone.
-                let _ = answer.send(MemberStatus::of(&self.member));
-            }
-            DriverEvent::Authorize(token, needs, answer) => {
-                let _ = answer.send(self.member.authorize(token.as_deref(), needs));
-            }
+            DriverEvent::Visit(visit) => visit.pay(&mut self.member),
             DriverEvent::CleanUp(cleanup, client) => {
                 self.waiting.cleanups.begin(cleanup, client, &mut self.member);
                 return self.perform_outputs();
@@ -283,9 +279,6 @@ impl<R: AsRef<dyn Disk> + Send + Sync + 'static> Driver<R> {
             // A step that waits for the disk leaves its place in the queue to other lists.
             DriverEvent::ContinueScan(scan, _place, answer) => {
                 return self.begin_client_step(ClientStep::List(scan, answer));
-            }
-            DriverEvent::BeginBackup(token, answer) => {
-                let _ = answer.send(self.member.begin_backup(token.as_deref()));
             }
             DriverEvent::ReadHistory(history, answer) => {
                 return self.begin_client_step(ClientStep::Backup(history, answer));

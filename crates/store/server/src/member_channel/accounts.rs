@@ -183,6 +183,12 @@ impl CallAccount {
         std::mem::replace(&mut *lock(&self.0.answer), charge).map_or(0, |before| before.bytes)
     }
 
+    /// Takes over a reservation that the budget has made for the call's answer.
+    pub(crate) fn adopt_reservation(&self, bytes: u64) {
+        let account = Arc::clone(&self.0.account);
+        *lock(&self.0.answer) = Some(Charge { account, holding: Holding::Reserved, bytes });
+    }
+
     pub(crate) fn is_holding(&self) -> bool {
         lock(&self.0.answer).is_some()
     }

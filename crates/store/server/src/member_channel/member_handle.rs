@@ -1,14 +1,16 @@
 //! The two ends of the channel to the member: [`MemberHandle`] sends, and [`Inbox`] receives.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use quorate_member::calls::Cleanup;
 use quorate_member::{
-    BackupStart, Config, Error, Input, Privilege, RenewalResponse, Request, Response, StreamRequest,
+    Config, Error, Input, Member, RenewalResponse, Request, Response, StreamRequest,
 };
-use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamId};
+use quorate_mvcc::{HistoryPart, HistoryReader, Scan, ScanPart, StreamId};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -28,12 +30,19 @@ const MAX_CONSECUTIVE_EVENTS: u32 = 8;
 /// all has reported the timeout itself.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
 
-/// Work that frees space in the store.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Cleanup {
-    /// The compaction at this revision, which the member has applied.
-    Compaction(Revision),
-    Defragmentation,
+/// Work that is done with the member, between two of its steps.
+pub(crate) struct Visit(Box<dyn FnOnce(&mut Member) + Send>);
+
+impl Visit {
+    pub(crate) fn pay(self, member: &mut Member) {
+        self.0(member);
+    }
+}
+
+impl fmt::Debug for Visit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Visit")
+    }
 }
 
 /// The result of one step of a scan.
@@ -54,8 +63,6 @@ pub(crate) enum Refusal {
     Overloaded,
     /// The process is stopping.
     Stopped,
-    /// The member is a learner, and only answers serializable reads.
-    Learner,
 }
 
 /// An event that the member's thread handles before further requests.
@@ -67,16 +74,12 @@ pub(crate) enum DriverEvent {
     Opened(StreamId, WatchSender, DeliverySender),
     /// A client opens a stream of renewals.
     RenewalsOpened(StreamId, RenewalSender),
-    /// A caller asks for the member's state.
-    Status(oneshot::Sender<MemberStatus>),
-    /// Checks that the token is valid, and that its user has the privilege.
-    Authorize(Option<String>, Privilege, oneshot::Sender<Option<Result<(), Error>>>),
+    /// A call looks at the member, or begins a backup.
+    Visit(Visit),
     /// An operator wants the store's unused space freed.
     CleanUp(Cleanup, oneshot::Sender<()>),
     /// A list reads more of its keys. It holds one of the few places that lists have in the queue.
     ContinueScan(Box<Scan>, OwnedSemaphorePermit, oneshot::Sender<Result<ScanProgress, Error>>),
-    /// A caller with this token begins a backup.
-    BeginBackup(Option<String>, oneshot::Sender<Result<BackupStart, Error>>),
     /// A backup reads more of its changes.
     ReadHistory(
         HistoryReader,
@@ -285,22 +288,18 @@ impl MemberHandle {
 
     /// The member's current state.
     pub(crate) async fn status(&self) -> Result<MemberStatus, MemberStopped> {
-        let (answer, answered) = oneshot::channel();
-        self.events.send(DriverEvent::Status(answer)).await.map_err(|_| MemberStopped)?;
-        answered.await.map_err(|_| MemberStopped)
+        self.visit(|member| MemberStatus::of(member)).await
     }
 
-    /// See [`Member::authorize`](quorate_member::Member::authorize).
-    pub(crate) async fn authorize(
+    /// Runs `visit` on the member's thread.
+    pub(crate) async fn visit<T: Send + 'static>(
         &self,
-        token: Option<String>,
-        needs: Privilege,
-    ) -> Result<Option<Result<(), Error>>, MemberStopped> {
+        visit: impl FnOnce(&mut Member) -> T + Send + 'static,
+    ) -> Result<T, MemberStopped> {
         let (answer, answered) = oneshot::channel();
-        self.events
-            .send(DriverEvent::Authorize(token, needs, answer))
-            .await
-            .map_err(|_| MemberStopped)?;
+        // The caller may be gone.
+        let visit = Visit(Box::new(move |member| drop(answer.send(visit(member)))));
+        self.send_event(DriverEvent::Visit(visit)).await?;
         answered.await.map_err(|_| MemberStopped)
     }
 
@@ -322,14 +321,6 @@ impl MemberHandle {
     ) -> Result<ScanProgress, Refusal> {
         let (answer, answered) = oneshot::channel();
         let event = DriverEvent::ContinueScan(scan, place, answer);
-        self.events.send(event).await.map_err(|_| Refusal::Stopped)?;
-        answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
-    }
-
-    /// Begins a backup for a caller with this token.
-    pub(crate) async fn begin_backup(&self, token: Option<String>) -> Result<BackupStart, Refusal> {
-        let (answer, answered) = oneshot::channel();
-        let event = DriverEvent::BeginBackup(token, answer);
         self.events.send(event).await.map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
     }

@@ -16,8 +16,8 @@ mod watch_queue;
 pub(crate) use accounts::{Account, Accounts, CallAccount, Charge, MIN_COUNTED_BYTES};
 pub(crate) use batcher::{Delivery, Outbox, QueuedRequest, ScanSender, ThreadIndex};
 pub(crate) use member_handle::{
-    Cleanup, DriverEvent, Inbox, InboxMessage, MemberHandle, MemberStopped, PendingResponse,
-    Refusal, RenewalSender, ScanProgress, WatchSender, WatchStream, open,
+    DriverEvent, Inbox, InboxMessage, MemberHandle, MemberStopped, PendingResponse, Refusal,
+    RenewalSender, ScanProgress, WatchSender, WatchStream, open,
 };
 pub(crate) use renewal_stream::RenewalStream;
 pub(crate) use watch_pacer::ConnectionId;

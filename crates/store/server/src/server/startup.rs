@@ -211,7 +211,7 @@ impl Startup<'_> {
         let api = Api::new(
             (self.handle.clone(), metrics.clone()),
             self.identity.cluster_id,
-            (logger.has_leader.subscribe(), logger.is_learner.subscribe()),
+            logger.readiness.subscribe(),
             (request_timeout, MAX_LEADERLESS_ELECTION_TIMEOUTS * election_timeout),
             ListBudget::new(settings.list_memory_bytes, settings.max_list_bytes),
         );

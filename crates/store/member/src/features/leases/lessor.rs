@@ -283,6 +283,27 @@ impl Lessor {
     fn clock_rates(&self) -> (u32, u32) {
         (1_000_000 + self.drift_ppm, 1_000_000_u32.saturating_sub(self.drift_ppm).max(1))
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self) -> Option<[(&'static str, usize); 3]> {
+        let LeaderState {
+            deadlines,
+            queue,
+            in_flight,
+            entries,
+            term: _,
+            since: _,
+            adopting: _,
+            checkpoints: _,
+            applied_as_of: _,
+            awaited: _,
+        } = self.leader.as_ref()?;
+        Some([
+            ("leases with an entry in flight", in_flight.len()),
+            ("entries about leases", entries.len()),
+            ("deadlines without their place in the queue", deadlines.len().abs_diff(queue.len())),
+        ])
+    }
 }
 
 impl LeaderState {

@@ -430,6 +430,13 @@ impl Leases {
             self.lessor.begin(term);
         }
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        // The lookahead drops its entries when it is next used.
+        let Leases { lessor, queries, lookahead: _, next_extension: _ } = self;
+        lessor.leftovers().into_iter().flatten().chain(queries.leftovers())
+    }
 }
 
 /// Queues a query among the reads: a leader answers it once a quorum has confirmed its leadership,

@@ -322,6 +322,13 @@ impl Hashes {
             }
         }
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self) -> [(&'static str, usize); 1] {
+        // A comparison may wait for a member that is down, and the next one follows soon.
+        let Hashes { jobs, comparison: _, compared: _ } = self;
+        [("hashes", jobs.len())]
+    }
 }
 
 /// The members whose hash differs from the majority's in a cluster of size `members`; member 0 if

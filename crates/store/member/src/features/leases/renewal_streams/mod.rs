@@ -171,6 +171,30 @@ impl RenewalStreams {
         }
         None
     }
+
+    /// See [`Member::leftovers`](crate::Member::leftovers).
+    pub(crate) fn leftovers(&self, open: usize) -> [(&'static str, usize); 5] {
+        let RenewalStreams { streams, turns, active, answerable } = self;
+        let held = |stream: &Stream| {
+            let Stream {
+                requests,
+                renewals,
+                queue,
+                queued,
+                credential: _,
+                next_number: _,
+                has_ended: _,
+            } = stream;
+            requests.len() + renewals.len() + queue.len() + queued.len()
+        };
+        [
+            ("closed streams of renewals", streams.len().saturating_sub(open)),
+            ("items on streams of renewals", streams.values().map(held).sum()),
+            ("turns of renewals", turns.len()),
+            ("active renewals", active.len()),
+            ("answerable streams of renewals", answerable.len()),
+        ]
+    }
 }
 
 impl Stream {

@@ -186,8 +186,7 @@ impl Elections {
         if led == Some(view.term) && voters(view.configuration).any(|id| id == view.id) {
             let is_recent = |replied: &Instant| clock.is_early(Promise::StepDown, *replied);
             let is_heard = |id| id == view.id || self.replies.get(&id).is_some_and(is_recent);
-            let is_stuck = view.commit < view.log.last_index()
-                && !clock.is_early(Promise::GiveWay, messages.owing_since);
+            let is_stuck = !clock.is_early(Promise::Abdicate, messages.stuck_since);
             if Group::of(view.configuration).has_quorum_where(is_heard) && !is_stuck {
                 clock.report(Promise::StepDown, "early");
             }

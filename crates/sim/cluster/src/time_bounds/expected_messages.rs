@@ -19,6 +19,8 @@ pub(super) struct Messages {
     pub(super) writing_since: Instant,
     /// Since when it has applied none of the committed entries, or has been sending a snapshot.
     pub(super) owing_since: Instant,
+    /// Since when it has both committed nothing and owed a snapshot.
+    pub(super) stuck_since: Instant,
     expected: Vec<Summary>,
     /// The messages of this step.
     sent: Vec<Summary>,

@@ -17,6 +17,8 @@ use super::clock::{Clock, Instant};
 
 /// The first byte of an entry about an alarm: field 10 of `InternalRaftRequest`.
 const ALARM_TAG: u8 = 10 << 3 | 2;
+/// The first byte of a revocation's entry: field 9.
+const REVOKE_TAG: u8 = 9 << 3 | 2;
 /// More than the payload of a compaction's entry.
 const MAX_COMPACTION_BYTES: u64 = 128;
 
@@ -28,6 +30,8 @@ pub(super) struct Expiry {
     leases: BTreeMap<LeaseId, (GrantNumber, Instant, Ttl)>,
     /// When the last renewal of each lease arrived.
     renewals: BTreeMap<LeaseId, Instant>,
+    /// The last one that has certainly extended it, with the lease's grant and TTL.
+    extensions: BTreeMap<LeaseId, (GrantNumber, Instant, Ttl)>,
     /// For each lease: when it last had whole seconds left and how many, and the last commit index
     /// that was seen before those had passed.
     alive: BTreeMap<LeaseId, (Instant, Ttl, LogIndex)>,
@@ -41,6 +45,7 @@ pub(super) struct Expiry {
 
 impl Expiry {
     pub(super) fn restart(&mut self) {
+        self.extensions.clear();
         if self.leads_since.take().is_some() {
             self.leases.clear();
             self.alive.clear();
@@ -48,7 +53,7 @@ impl Expiry {
         }
     }
 
-    pub(super) fn note_input(&mut self, input: &Input, now: Instant) {
+    pub(super) fn note_input(&mut self, input: &Input, member: &Member, now: Instant) {
         let renewed = match input {
             Input::Request { request: Request::Lease(LeaseRequest::KeepAlive(id)), .. }
             | Input::Peer(PeerMessage::Lease {
@@ -61,6 +66,33 @@ impl Expiry {
             _ => return,
         };
         self.renewals.extend(renewed.iter().map(|id| (*id, now)));
+        // The simulator does not follow permissions here, and an alarm refuses renewals.
+        let state = member.cluster_state();
+        if state.auth().is_enabled() || state.alarms().list(None).next().is_some() {
+            return;
+        }
+        for id in renewed.iter().filter(|id| member.lease_time_left(**id).is_some()) {
+            let lease = member.store().leases().get(*id).expect("it has time left");
+            self.extensions.insert(*id, (lease.grant, now, lease.ttl));
+        }
+    }
+
+    /// A renewal counts from its arrival at the leader, however long its answer takes.
+    fn check_extensions(&self, member: &Member, after: LogIndex, clock: &mut Clock) {
+        let entries = (after.0..self.last_index.0).filter_map(|at| member.entry(LogIndex(at + 1)));
+        for entry in entries.filter(|entry| entry.payload.first() == Some(&REVOKE_TAG)) {
+            if let Some(Request::Lease(LeaseRequest::Revoke(revoke))) = entry.request()
+                && let Some(&(grant, at, ttl)) = self.extensions.get(&revoke.id)
+                && revoke.grant == Some(grant)
+                && clock.is_early(Promise::KeepLease(ttl), at)
+            {
+                let id = LeaseId::to_wire(Some(revoke.id));
+                let text = format!("revokes lease {id}, whose renewal has arrived in time");
+                clock
+                    .violation
+                    .get_or_insert(Symptom::new("renewal-ignored", text).about(&[&revoke.id]));
+            }
+        }
     }
 
     /// A renewal waits until the leader has applied what was committed at its arrival. So a leader
@@ -68,6 +100,9 @@ impl Expiry {
     pub(super) fn check_revocations(&mut self, member: &Member, clock: &mut Clock) {
         let view = member.view();
         let before = std::mem::replace(&mut self.last_index, view.log.last_index());
+        if view.role == Role::Leader && !self.extensions.is_empty() {
+            self.check_extensions(member, before, clock);
+        }
         if view.role != Role::Leader || self.alive.is_empty() || member.applied() >= view.commit {
             return;
         }

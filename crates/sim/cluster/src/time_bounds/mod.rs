@@ -102,13 +102,14 @@ impl Monitor {
         }
         self.messages.writing_since = self.disk.since(now);
         self.messages.owing_since = self.owed.since(input, now);
+        self.messages.stuck_since = self.owed.stuck_since(now);
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
             self.elections.note_message(message, member, &self.clock, &mut self.messages);
             self.replication.note_message(message, member, &mut self.messages);
         }
         self.replication.note_input(input, now);
         self.requests.note_input(input, member, now);
-        self.expiry.note_input(input, now);
+        self.expiry.note_input(input, member, now);
         self.watches.note_input(input, now);
     }
 

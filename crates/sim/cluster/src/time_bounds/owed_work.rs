@@ -11,6 +11,8 @@ pub(super) struct OwedWork {
     entries: Option<(LogIndex, Instant)>,
     /// When a follower began to fetch a snapshot, if one still needs it.
     snapshot: Option<Instant>,
+    /// Its commit index, and since when its log has had a later entry.
+    uncommitted: Option<(LogIndex, Instant)>,
 }
 
 impl OwedWork {
@@ -26,11 +28,19 @@ impl OwedWork {
             .fold(now, Instant::min)
     }
 
+    /// Since when the member has both committed nothing and owed a snapshot.
+    pub(super) fn stuck_since(&self, now: Instant) -> Instant {
+        self.snapshot.zip(self.uncommitted).map_or(now, |(fetched, (_, since))| fetched.max(since))
+    }
+
     pub(super) fn note_step(&mut self, member: &Member, now: Instant) {
         let view = member.view();
         let applied = member.applied();
         let same = self.entries.filter(|(earlier, _)| *earlier == applied);
         self.entries = (applied < view.commit).then(|| same.unwrap_or((applied, now)));
+        let same = self.uncommitted.filter(|(earlier, _)| *earlier == view.commit);
+        let waits = view.commit < view.log.last_index();
+        self.uncommitted = waits.then(|| same.unwrap_or((view.commit, now)));
         self.snapshot.take_if(|_| view.progress.iter().all(|it| it.matched >= view.log.base()));
     }
 }

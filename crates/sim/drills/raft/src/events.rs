@@ -30,6 +30,7 @@ pub(crate) fn local(drill: &mut Drill, node: &Node, setting: &Setting, to: NodeI
             RaftEvent::ProposeChange { change, size: setting.draw_size(drill) }
         }
         8 => RaftEvent::Transfer { to },
+        9 if drill.one_in(4) => RaftEvent::StepDown,
         9 => RaftEvent::Unreachable(to),
         10 => RaftEvent::SnapshotReport { to, delivered: drill.one_in(2) },
         11..=13 => {

@@ -2,9 +2,9 @@
 
 use quorate_member::{PeerMessage, Reader, Request, Timer};
 use quorate_mvcc::{ChunkId, DeleteRangeRequest, PutRequest};
-use quorate_raft::{NodeId, Role};
+use quorate_raft::{Body, NodeId, Role};
 
-use super::cluster_harness::{Group, SECOND};
+use super::cluster_harness::{Group, SECOND, put};
 use super::repair_from_peer::keep_value;
 use super::slow_store::{cold, finish_reads, stored};
 use super::snapshots::{begin_transfer, fetch, led, often, write_without};
@@ -155,4 +155,36 @@ fn a_leader_with_a_sound_disk_gives_way_only_once_for_a_follower_that_gets_no_fu
     assert_eq!(pass(&mut group, false), Role::Leader);
     write_without(&mut group, 2);
     assert_eq!(handover_time(&mut group, repeat), None);
+}
+
+#[test]
+fn a_leader_that_has_stepped_down_waits_twice_as_long_when_it_is_elected_again() {
+    let mut group = led(3);
+    let (index, chunk) = begin_transfer(&mut group);
+    group.ask(0, put("a", "never committed"));
+    let time_in_office = |group: &mut Group| {
+        (1..=60).find(|_| {
+            group.now.0 += SECOND;
+            group.deliver(fetch(index, chunk));
+            group.fire(0, Timer::Heartbeat);
+            group.messages.clear();
+            while group.sync_or_deliver() {
+                group.messages.clear();
+            }
+            group.members[0].view().role != Role::Leader
+        })
+    };
+    let first = time_in_office(&mut group).expect("it steps down");
+    group.campaign(0);
+    let is_about_votes = |it: &PeerMessage| {
+        matches!(it, PeerMessage::Raft { message, .. }
+            if matches!(message.body, Body::RequestVote { .. } | Body::RequestVoteReply { .. }))
+    };
+    while group.sync_or_deliver() {
+        group.messages.retain(is_about_votes);
+    }
+    assert_eq!(group.members[0].view().role, Role::Leader);
+    let second = time_in_office(&mut group).expect("it steps down again");
+    // The follower's wait begins with its first request, after one timeout.
+    assert_eq!((first, second), (1 + 10, 1 + 20));
 }

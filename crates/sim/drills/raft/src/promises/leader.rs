@@ -97,7 +97,9 @@ impl Leader {
         let misses_quorum = |counts: &dyn Fn(&Link) -> bool| {
             step.fires(TimerKind::Election) && !has_quorum(group, &self.links, true, counts)
         };
+        let is_asked = matches!(step.event, RaftEvent::StepDown);
         if node.leads() {
+            ensure!(!is_asked, "stays-in-office", "a leader stays that is asked to step down");
             let is_cut_off = misses_quorum(&|it| it.silent_timeouts < MAX_SILENT_TIMEOUTS);
             ensure!(!is_cut_off, "leads-unheard", "a leader stays that no quorum answers");
             let lingers =
@@ -106,7 +108,7 @@ impl Leader {
         } else if is_removed {
             drill.mark("raft-drill:leader-resigns");
         } else {
-            let has_cause = misses_quorum(&|it| it.has_answered);
+            let has_cause = is_asked || misses_quorum(&|it| it.has_answered);
             ensure!(has_cause, "steps-down", "a leader steps down without a cause");
         }
         Ok(())
@@ -118,7 +120,10 @@ impl Leader {
         let is_ready = |it: &Link| it.acknowledged == node.log.last() && votes(group, it.id);
         let asked = step.sent.iter().find(|it| matches!(it.body, Body::TimeoutNow)).map(|it| it.to);
         if !node.leads() {
-            let is_due = !step.fires(TimerKind::Election) && self.links.iter().any(is_ready);
+            // One that is asked to step down has tried to hand over before.
+            let gives_up =
+                step.fires(TimerKind::Election) || matches!(step.event, RaftEvent::StepDown);
+            let is_due = !gives_up && self.links.iter().any(is_ready);
             let has_successor = asked.and_then(|id| self.link(id)).is_some_and(is_ready);
             ensure!(
                 has_successor || !is_due,

@@ -9,6 +9,7 @@ mod docs_cite_existing_tests;
 mod generated_protobuf_is_current;
 mod hosted_workflow;
 mod layers;
+mod methods_have_invariants;
 mod module_files;
 mod one_writer;
 mod retired_words;

@@ -49,6 +49,12 @@ exceptions! {
     AlterationVanished,
     /// PlaceKept: a client may have deleted a range with the lock's key, which ends a lock in etcd.
     LockKeyDeleted,
+    /// PlaceKept: a release that its client had given up was carried out within the request timeout,
+    /// and cannot be told from a new one.
+    LateRelease,
+    /// ReadSafety: no quorum has confirmed a backup within the request timeout. The member gives what
+    /// it has, since it cannot tell whether the others still exist.
+    BackupWithoutQuorum,
     /// Liveness: a member that was to stay down is started, since a quorum or the operator needs
     /// it.
     AbsentMemberNeeded,
@@ -123,8 +129,14 @@ impl Exception {
 }
 
 /// How often each exception applied in a run.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Exceptions([Cell<u64>; MARKS.len()]);
+
+impl Default for Exceptions {
+    fn default() -> Exceptions {
+        Exceptions(std::array::from_fn(|_| Cell::new(0)))
+    }
+}
 
 impl Exceptions {
     /// Returns `applies`, and counts the exception if so. Call it only where the check would

@@ -3,7 +3,7 @@
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::{Draw, is_present};
 use crate::scenario::Spec;
-use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};
+use crate::schedule::{Ending, LockerPlan, Schedule, ServicePlan, Turn, Wants};
 
 /// The number of locks. There are few, so that lockers compete for them.
 const NAMES: u64 = 2;
@@ -26,6 +26,13 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPl
         let mut stream = draw.stream("locker", u64::from(locker), 0);
         let session = stream.below(3) == 0;
         let begins_by = spec.phases.fault_time.as_nanos() / 4;
+        let service = {
+            let stream = &mut draw.stream("lock-service", u64::from(locker), 0);
+            stream.chance(lockers.service.0).then(|| ServicePlan {
+                unnoticed: lockers.unnoticed.draw(stream) * stream.below(2),
+                needs_leader: stream.below(3) == 0,
+            })
+        };
         LockerPlan {
             begin_at: Nanos::from_nanos(stream.below(begins_by + 1)),
             member: NodeId(stream.below(u64::from(nodes)) as u32),
@@ -34,9 +41,10 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPl
             ttl: lockers.ttl.draw(&mut stream),
             session,
             haste: haste(schedule, &mut draw.stream("haste", u64::from(locker), 0)),
+            service,
             turns: (0..TURNS)
                 .map(|_| turn(&mut stream))
-                .map(|turn| with_session(session, turn))
+                .map(|turn| with_session(session && service.is_none(), turn))
                 .collect(),
         }
     };
@@ -52,7 +60,7 @@ fn haste(schedule: &Schedule, stream: &mut Stream) -> Option<Nanos> {
     is_hasty.then_some(haste)
 }
 
-/// A locker with a session campaigns in every turn, and waits until it is elected.
+/// A locker with a session that sends its own requests campaigns in every turn, and waits until it is elected.
 fn with_session(session: bool, turn: Turn) -> Turn {
     let wants = if session { Wants::Lead } else { turn.wants };
     let patience = if session { Nanos::ZERO } else { turn.patience };

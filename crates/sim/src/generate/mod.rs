@@ -15,6 +15,7 @@ mod variations;
 
 mod at_rest;
 mod auth;
+mod callers;
 mod extend_budget_for_catch_up;
 mod kv;
 mod leases;
@@ -97,6 +98,8 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         clients: kv::draw(spec, draw, &churn, clients),
         watchers: watches::draw(spec, draw, nodes),
         lockers: Vec::new(),
+        callers: Vec::new(),
+        budgets: None,
         operator: churn.operator.clone(),
         faults,
         cluster,
@@ -111,6 +114,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     }
     schedule.lockers = locks::draw(spec, draw, &schedule);
     auth::draw(spec, draw, nodes, &mut schedule);
+    callers::draw(spec, draw, &mut schedule);
     kv::add_any_requests(spec, draw, &mut schedule.clients);
     unusual_keys_and_leases::draw(draw, &mut schedule);
     schedule.phases.altered = altered(spec, draw, &schedule);

@@ -1,7 +1,8 @@
 //! The table `[lockers]` of a scenario.
 
-use crate::engine::quantity::Within;
-use crate::scenario::table_macro::table;
+use crate::engine::Nanos;
+use crate::engine::quantity::{Ppm, Within, single};
+use crate::scenario::table_macro::{ms, table};
 
 table! {
     /// `[lockers]`
@@ -14,5 +15,15 @@ table! {
         ///
         /// Default: `"1..2"`.
         ttl: Within<u32> = Within::new(1, 2),
+        /// The share of them that call etcd's services for locks and elections, and leave the clean-up
+        /// to the member. The others send each request themselves.
+        ///
+        /// Default: `"60%"`.
+        service: Ppm = Ppm(600_000) => "single",
+        /// How long a member takes to notice that such a client has given its call up. For half of
+        /// them it notices at once.
+        ///
+        /// Default: `"1ms..1s"`.
+        unnoticed: Within<Nanos> = Within::new(ms(1), ms(1_000)),
     }
 }

@@ -10,6 +10,7 @@ mod validation;
 mod variations;
 
 mod auth;
+mod callers;
 mod kv;
 mod leases;
 mod locks;

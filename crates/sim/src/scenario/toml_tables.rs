@@ -6,6 +6,7 @@
 use serde::Deserialize;
 
 use super::auth::AuthSpec;
+use super::callers::CallersSpec;
 use super::kv::WorkloadSpec;
 use super::leases::HoldersSpec;
 use super::locks::LockersSpec;
@@ -86,6 +87,9 @@ pub(crate) struct Spec {
     pub(crate) watchers: Option<WatchersSpec>,
     /// Adds clients that take locks and stand in elections.
     pub(crate) lockers: Option<LockersSpec>,
+    /// Adds clients that ask members for their status, backups, tokens and long answers, also just
+    /// after a start.
+    pub(crate) callers: Option<CallersSpec>,
     /// Lets leaders answer reads without asking a quorum while their leader lease lasts. For the
     /// leases of etcd's API, see `holders`.
     pub(crate) leases: Option<LeasesSpec>,
@@ -159,6 +163,17 @@ pub(crate) struct Reachable(pub(crate) String);
 const MARKS: &[&str] = &[
     "absent-needed",
     "aim-met",
+    "answer-refused-by-budget",
+    "backup-served",
+    "call-given-up",
+    "client-evicted",
+    "lock-call-failed-over",
+    "lock-served",
+    "login-refused-by-budget",
+    "login-served",
+    "refused-as-not-caught-up",
+    "starting-member-called",
+    "status-served",
     "came-to-rest",
     "came-to-rest-again",
     "configuration-rolled-back",

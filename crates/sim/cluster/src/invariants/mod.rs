@@ -58,6 +58,7 @@ mod shadow_logs;
 pub(crate) mod store;
 mod time_bounds;
 mod watch_prefix;
+mod within_budget;
 
 #[cfg(test)]
 mod tests;
@@ -134,7 +135,8 @@ invariants! { |schedule, members|
     full_only_with_data => full_only_with_data::FullOnlyWithData::new(members);
     lease_exclusion => lease_exclusion::LeaseExclusion::default();
     reference_model, no_early_expiry, watch_prefix => reference_model::AsDocumented::new(schedule);
-    place_kept => place_kept::PlaceKept;
+    place_kept => place_kept::PlaceKept::default();
+    within_budget => within_budget::WithinBudget;
     removal_keeps_quorum, read_index_confirmed => removal_keeps_quorum::KeepsQuorum::new(schedule);
     refusal_has_cause => refusal_has_cause::RefusalHasCause::new(members);
     removed_if_committed => removed_if_committed::RemovedIfCommitted;

@@ -5,30 +5,52 @@
 //! that nobody holds is not held twice. So when a locker finds its place gone, and no range with
 //! its key was deleted, its lease has to be gone too at every member that has come as far.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use quorate_engine::NodeId;
 use quorate_history::{self as history, EtcdOp, EventKind, Op, Step};
 use quorate_mvcc::{LeaseId, Revision};
 
 use crate::check_exceptions::{Exception, Exceptions};
-use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, MemberStep, ensure};
 use crate::nodes::{ClusterNode, LostKey};
 
 pub(super) const NAME: &str = "PlaceKept";
 pub(super) const STATEMENT: &str = "a client keeps its lock or its place in the queue unless \
     its lease ends or a range with its key is deleted";
 
-pub(super) struct PlaceKept;
+#[derive(Default)]
+pub(super) struct PlaceKept {
+    /// When a member last sent a delete for the Unlock or Resign of each key. AsDocumented requires
+    /// that to be within the call's request timeout.
+    releases: BTreeMap<Bytes, history::Time>,
+}
 
 impl Invariant for PlaceKept {
+    #[inline]
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let activity = step.change.activity;
+        if let Some(turn) = &activity.call_turn
+            && let Some(key) = turn.arrival.invocation.method.released_key()
+            && activity.request().is_some_and(|request| !request.is_read_only())
+        {
+            self.releases.insert(key.clone(), history::Time(run.step.time.as_nanos()));
+        }
+        Ok(())
+    }
+
     fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         let ClusterEvent::ClientStep(ClusterNode::Locker(locker)) = event else { return Ok(()) };
         let Some(loss) = &locker.loss else { return Ok(()) };
         let members = run.cluster.members().map(|(node, member, _)| {
             (node, member.store().revision(), member.store().leases().get(loss.lease).is_some())
         });
-        compare(loss, members, run.history, &run.shadow.exceptions)
+        let exceptions = &run.shadow.exceptions;
+        let was_released = self.releases.get(&loss.key).is_some_and(|at| *at >= loss.requested_at);
+        compare(loss, members, run.history, exceptions).or_else(|breach| {
+            exceptions.allow(Exception::LateRelease, was_released).then_some(()).ok_or(breach)
+        })
     }
 }
 

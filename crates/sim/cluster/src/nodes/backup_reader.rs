@@ -27,6 +27,12 @@ impl BackupReader {
         BackupReader { history: None, step: 0, is_disk_sound }
     }
 
+    /// Reads this backup from now on.
+    pub(super) fn begin(&mut self, history: HistoryReader, member: &mut Member) {
+        self.history = Some(history);
+        self.end_step(member);
+    }
+
     /// Takes a step at each upkeep, and repeats it when its reads are done.
     ///
     /// # Panics

@@ -111,9 +111,13 @@ impl ClientSession {
         self.send(PendingRequest { id: 0, member, operation, request, follow_up }, io);
     }
 
-    fn send(&mut self, pending: PendingRequest, io: &mut Io<'_>) {
-        let id = self.next;
+    pub(super) fn next_id(&mut self) -> u32 {
         self.next += self.stride;
+        self.next - self.stride
+    }
+
+    fn send(&mut self, pending: PendingRequest, io: &mut Io<'_>) {
+        let id = self.next_id();
         let credential = self.login.token.clone().filter(|_| !is_login(&pending.request));
         let request = Box::new(pending.request.clone());
         io.send(pending.member, Message::Request { id, credential, request });

@@ -137,6 +137,7 @@ impl Pairs {
             Input::Message { message: Message::Peer(message), .. } => {
                 return self.0[Met::ALL.len() + MessageKind::of(message) as usize] |= states;
             }
+            Input::Message { message: Message::Call { .. }, .. } => return,
             Input::Message { .. } => Met::Watch,
             Input::Timer(it) if from_timer_id(*it) == Some(Timer::Election) => Met::ElectionTimeout,
             _ => return,

@@ -1,13 +1,14 @@
 //! How a client logs in.
 //!
-//! A login has two steps, as in a server. The client reads the password's hash (a real one, of
-//! minimal cost) and verifies it. Then it requests a token, naming the auth revision of that check.
+//! The client itself meets the [`Challenge`], with a real hash of minimal cost, so that the network
+//! comes between the two requests. A [caller](super::caller) leaves both to a member.
 //! Each user alternates between two passwords, so after a refusal the client tries the other one.
 
 use quorate_auth::{
     Error as AuthError, Request as AuthRequest, Response as AuthResponse, passwords,
 };
 use quorate_engine::NodeId;
+use quorate_member::calls::Challenge;
 use quorate_member::{Error, Request, Response, ResponseBody};
 
 use crate::nodes::Attempt;
@@ -76,7 +77,7 @@ impl Login {
     pub(super) fn begin(&mut self) -> Option<Request> {
         let name = self.user.clone().filter(|_| self.is_due)?;
         self.is_due = false;
-        Some(Request::Auth(AuthRequest::Password { name }))
+        Some(Challenge::request(name))
     }
 
     /// The member to use instead of `planned`. After the faults, a client uses a new token where it
@@ -93,31 +94,15 @@ impl Login {
         nonce: String,
         io: &mut Io<'_>,
     ) -> LoginStep {
-        let error = match result {
-            Ok(response) => match &response.body {
-                ResponseBody::Auth {
-                    response: AuthResponse::Password { hash: Some(hash), revision },
-                    ..
-                } => {
-                    let name = self.user.clone().expect("a client that logs in has a user");
-                    let password = password(&name, u32::from(self.has_other_password));
-                    let is_known = self.verified.take().as_ref() == Some(hash);
-                    if !is_known && !passwords::verify(&password, hash) {
-                        io.mark("password-refused");
-                        self.has_other_password = !self.has_other_password;
-                        return LoginStep::Failed(Error::Auth(AuthError::AuthenticationFailed));
-                    }
-                    self.verified = Some(hash.clone());
-                    let request = AuthRequest::Authenticate { name, checked: *revision, nonce };
-                    return LoginStep::Send(Request::Auth(request));
-                }
-                ResponseBody::Auth { response: AuthResponse::Token(token), .. } => {
-                    self.token = Some(token.clone());
-                    self.given_by = Some(member);
-                    return LoginStep::LoggedIn(response);
-                }
-                _ => Error::Auth(AuthError::AuthenticationFailed),
-            },
+        if let Ok(response) = &result
+            && let ResponseBody::Auth { response: AuthResponse::Token(token), .. } = &response.body
+        {
+            self.token = Some(token.clone());
+            self.given_by = Some(member);
+            return LoginStep::LoggedIn(response.clone());
+        }
+        let error = match result.and_then(|response| Challenge::of(&response)) {
+            Ok(challenge) => return self.meet(challenge, nonce, io),
             Err(error) => error,
         };
         // There is no such user (any more), or the cluster demands no login any more.
@@ -125,6 +110,20 @@ impl Login {
             matches!(error, Error::Auth(AuthError::AuthenticationFailed | AuthError::NotEnabled));
         self.is_due |= !is_settled;
         LoginStep::Failed(error)
+    }
+
+    fn meet(&mut self, challenge: Challenge, nonce: String, io: &mut Io<'_>) -> LoginStep {
+        let name = self.user.clone().expect("a client that logs in has a user");
+        let password = password(&name, u32::from(self.has_other_password));
+        let is_known = self.verified.take().as_ref() == Some(&challenge.hash);
+        if !is_known && !passwords::verify(&password, &challenge.hash) {
+            io.mark("password-refused");
+            self.has_other_password = !self.has_other_password;
+            return LoginStep::Failed(Error::Auth(AuthError::AuthenticationFailed));
+        }
+        let request = challenge.met(name, nonce);
+        self.verified = Some(challenge.hash);
+        LoginStep::Send(request)
     }
 }
 

@@ -10,9 +10,9 @@ use quorate_engine::{
 };
 use quorate_member::{
     Alarm, AlarmKind, BatchId, DiskQueue, Error, HaltReason, Input as MemberInput, LeaseResponse,
-    Member, Output, PeerMessage, Privilege, Reader, Recovery, RecoveryError, RenewalRequest,
-    Request, RequestToken, Response, ResponseBody, StreamRequest, StreamResponse, Ticket, Time,
-    Timer,
+    Member, OpenStreams, Output, PeerMessage, Privilege, Reader, Recovery, RecoveryError,
+    RenewalRequest, Request, RequestToken, Response, ResponseBody, StreamRequest, StreamResponse,
+    Ticket, Time, Timer,
 };
 use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
 use quorate_oracle::etcd_model::{Kind, Route};
@@ -24,13 +24,18 @@ use quorate_wal::WalError;
 use serde_json::{Value, json};
 
 use super::backup_reader::BackupReader;
+use super::call_history::CallHistory;
+use super::calls::{
+    CALLS_TIMER, CallFrame, CallId, CallInput, CallTurn, Calls, CallsStep, Outcome,
+};
 use super::coverage_marks::Milestones;
 use super::member_disk::{MemberDisk, Waits, is_housekeeping, is_read_timer};
 use super::message::{Io, Message, mark_if};
 use super::renewal_streams::{RenewalStreams, renewed_by};
 use super::watch_streams::Streams;
-use super::{fault_triggers, member_settings, planted_mistakes};
-use crate::schedule::{Mistake, Schedule, StepsPlan};
+use super::{NodeKind, fault_triggers, member_settings, planted_mistakes};
+use crate::check_exceptions::Exception;
+use crate::schedule::{BudgetPlan, Mistake, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
 /// How often a member maintains its store.
@@ -51,6 +56,10 @@ pub(crate) struct MemberNode {
     streams: Streams,
     renewals: RenewalStreams,
     backup: BackupReader,
+    pub(crate) calls: Calls,
+    pub(crate) call_history: CallHistory,
+    /// The last index acknowledged to any client before the member's first input.
+    acknowledged_at_start: Option<LogIndex>,
     next_token: u64,
     milestones: Milestones,
     pub(crate) monitor: Monitor,
@@ -72,11 +81,18 @@ fn has_alarm(member: &Member) -> bool {
 /// A client request that has no answer yet.
 #[derive(Debug)]
 struct PendingRequest {
-    client: NodeId,
-    id: u32,
+    origin: Origin,
     call: Arc<Call>,
     /// The revision and the applied entry at which the member began to read in steps.
     scan: Option<(Revision, LogIndex)>,
+}
+
+/// Who waits for the answer to a request.
+#[derive(Debug)]
+enum Origin {
+    /// A client, and its number for the request.
+    Client(NodeId, u32),
+    Call(CallId),
 }
 
 /// A member's inputs and outputs in one step.
@@ -94,6 +110,10 @@ pub(crate) struct Activity {
     pub(crate) reader: Option<Reader>,
     /// The request with which the step began.
     pub(crate) call: Option<Arc<Call>>,
+    /// The turn that a client's call has had.
+    pub(crate) call_turn: Option<Box<CallTurn>>,
+    /// The clients that the budget has evicted, and for how long each has had unread answers.
+    pub(crate) evictions: Vec<(NodeId, Nanos)>,
     /// The Raft message with which the step began.
     pub(crate) received: Option<trace::ServerEvent>,
     /// The Raft messages sent, with their receivers.
@@ -212,6 +232,8 @@ impl Activity {
         self.timer = None;
         self.reader = None;
         self.call = None;
+        self.call_turn = None;
+        self.evictions.clear();
         self.received = None;
         self.sent.clear();
         self.sent_appends.clear();
@@ -281,6 +303,7 @@ impl MemberNode {
         if mistake == Some(Mistake::ForgottenVote) {
             planted_mistakes::forget_vote(io.disk(), config.wal);
         }
+        let calls = Calls::new(schedule.budgets.unwrap_or(BudgetPlan::AMPLE), &config);
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
         member.set_step_limit(schedule.steps.map_or(u32::MAX, |steps| steps.limit).into());
@@ -309,6 +332,9 @@ impl MemberNode {
             streams: Streams::default(),
             renewals: RenewalStreams::default(),
             backup: BackupReader::new(!schedule.damages_disks()),
+            calls,
+            call_history: CallHistory::default(),
+            acknowledged_at_start: None,
             next_token: 0,
             schedule: Arc::clone(schedule),
             steps: schedule.steps,
@@ -318,6 +344,7 @@ impl MemberNode {
             is_alarmed: false,
         };
         booted.handle_outputs(io);
+        greet_callers(schedule, io);
         Ok(booted)
     }
 
@@ -350,7 +377,20 @@ impl MemberNode {
         io: &mut Io<'_>,
     ) {
         self.activity.clear();
+        self.acknowledged_at_start.get_or_insert(acknowledged);
         let now = to_time(io.now());
+        let input = match input {
+            Input::Timer(CALLS_TIMER) => {
+                let step = self.calls.timer_fired(&mut self.member, io);
+                return self.follow_calls(step, acknowledged, io);
+            }
+            Input::Message { from, message: Message::Call { id, frame } } => {
+                let CallFrame::Begin(call) = *frame else { unreachable!("answers go to clients") };
+                let step = self.calls.begin((from, id), call, acknowledged, &mut self.member, io);
+                return self.follow_calls(step, acknowledged, io);
+            }
+            other => other,
+        };
         if let Input::Timer(timer) = input
             && is_read_timer(timer)
         {
@@ -385,26 +425,14 @@ impl MemberNode {
                 if self.mistake == Some(Mistake::StaleRead) {
                     planted_mistakes::read_locally(&mut request);
                 }
-                let token = RequestToken(self.next_token);
-                self.next_token += 1;
-                let call = self.call(&request, credential.clone(), acknowledged, io);
-                self.activity.call = Some(Arc::clone(&call));
-                self.pending.insert(token, PendingRequest { client: from, id, call, scan: None });
-                MemberInput::Request { token, credential, request: *request }
+                self.take_request(Origin::Client(from, id), credential, *request, acknowledged, io)
             }
             Input::Message { from, message: Message::Stream { connection, number, frame } } => {
                 let requests = self.streams.receive(from, connection.number, number, frame, io);
-                for (stream, request) in requests {
-                    self.read_clock(now);
-                    self.activity.watch_requests.push((stream, request.clone()));
-                    let input = MemberInput::Watch { stream, request };
-                    self.step(now, input, io);
-                }
-                self.handle_outputs(io);
-                return;
+                return self.handle_watch_requests(requests, io);
             }
-            Input::Message { message: Message::Reply { .. }, .. } => {
-                unreachable!("replies go to clients")
+            Input::Message { message: Message::Reply { .. } | Message::Call { .. }, .. } => {
+                unreachable!("replies go to clients, and calls are served above")
             }
             Input::Timer(timer) => MemberInput::Timer(TIMERS[timer.0 as usize]),
             Input::Disk { token, result } => {
@@ -415,6 +443,95 @@ impl MemberNode {
         };
         self.step(now, input, io);
         self.end_step(io);
+    }
+
+    fn take_request(
+        &mut self,
+        origin: Origin,
+        credential: Option<String>,
+        request: Request,
+        acknowledged: LogIndex,
+        io: &Io<'_>,
+    ) -> MemberInput {
+        let token = RequestToken(self.next_token);
+        self.next_token += 1;
+        if let Origin::Call(_) = origin {
+            self.call_history.note_request(token, &request, credential.is_some());
+        }
+        let call = self.call(&request, credential.clone(), acknowledged, io);
+        self.activity.call = Some(Arc::clone(&call));
+        self.pending.insert(token, PendingRequest { origin, call, scan: None });
+        MemberInput::Request { token, credential, request }
+    }
+
+    fn handle_watch_requests(&mut self, requests: Vec<(StreamId, StreamRequest)>, io: &mut Io<'_>) {
+        let now = to_time(io.now());
+        for (stream, request) in requests {
+            self.read_clock(now);
+            self.activity.watch_requests.push((stream, request.clone()));
+            self.step(now, MemberInput::Watch { stream, request }, io);
+        }
+        self.handle_outputs(io);
+    }
+
+    /// Notes what the calls have done, and hands their input to the member.
+    fn follow_calls(&mut self, step: CallsStep, acknowledged: LogIndex, io: &mut Io<'_>) {
+        let CallsStep { turn, input, backup, evictions } = step;
+        if let Some(turn) = &turn {
+            turn.answers.iter().flatten().for_each(|outcome| self.note_outcome(turn, outcome, io));
+        }
+        self.activity.call_turn = turn.map(Box::new);
+        self.activity.evictions = evictions;
+        if let Some(history) = backup {
+            self.backup.begin(history, &mut self.member);
+        }
+        match input {
+            Some(CallInput::Request { call, credential, request }) => {
+                let now = to_time(io.now());
+                self.read_clock(now);
+                let input =
+                    self.take_request(Origin::Call(call), credential, request, acknowledged, io);
+                self.step(now, input, io);
+                self.end_step(io);
+            }
+            Some(CallInput::Watch(stream, requests)) => {
+                let requests = requests.into_iter().map(|request| (stream, request));
+                self.handle_watch_requests(requests.collect(), io);
+            }
+            None => self.handle_outputs(io),
+        }
+    }
+
+    /// A status shows all that was acknowledged before the member's start, and a backup all that was
+    /// before its call.
+    fn note_outcome(&mut self, turn: &CallTurn, outcome: &Outcome, io: &mut Io<'_>) {
+        let applied = self.member.applied();
+        let at_start = self.acknowledged_at_start.expect("the call was an input");
+        let (header, acknowledged) = match outcome {
+            Outcome::Backup(header, _) if turn.is_late && applied < turn.arrival.acknowledged => {
+                io.mark(Exception::BackupWithoutQuorum.mark());
+                (header, at_start)
+            }
+            Outcome::Backup(header, _) => (header, turn.arrival.acknowledged),
+            Outcome::Status(header, _) => (header, at_start),
+            _ => return,
+        };
+        self.activity.answers.push(Answer {
+            is_linearizable_read: true,
+            term: header.term,
+            revision: header.revision.0,
+            applied,
+            acknowledged,
+            ends_scan: false,
+        });
+    }
+
+    /// The first counter, queue or slot that is not empty, and what it holds.
+    pub(crate) fn leftover(&self) -> Option<(&'static str, usize)> {
+        let watches = self.streams.count() + self.calls.streams();
+        let open = OpenStreams { watches, renewals: self.renewals.answered() };
+        let own = self.calls.leftovers().chain([("unanswered requests", self.pending.len())]);
+        self.member.leftovers(open).into_iter().chain(own).find(|(_, count)| *count > 0)
     }
 
     fn handle_reads(&mut self, now: Time, timer: TimerId, io: &mut Io<'_>) {
@@ -544,15 +661,29 @@ impl MemberNode {
                     if let Ok(response) = &result {
                         self.note_answer(&pending, response, io);
                     }
-                    let PendingRequest { client, id, call, .. } = pending;
-                    self.activity.replies.push(Reply { call, result: result.clone() });
-                    io.send(client, Message::Reply { id, result: Box::new(result) });
+                    let PendingRequest { origin, call, .. } = pending;
+                    match origin {
+                        Origin::Client(client, id) => {
+                            io.send(
+                                client,
+                                Message::Reply { id, result: Box::new(result.clone()) },
+                            );
+                        }
+                        Origin::Call(id) => {
+                            self.call_history.note_answer(token, &call.request, &result);
+                            self.calls.answered(id, result.clone(), io);
+                        }
+                    }
+                    self.activity.replies.push(Reply { call, result });
                 }
                 Output::Watch { stream, result } => {
                     if let Ok(reply) = &result {
                         self.note_watch_response(stream, reply);
                     }
-                    self.streams.respond(stream, result, io);
+                    match Calls::owns(stream) {
+                        true => self.calls.respond(stream, result),
+                        false => self.streams.respond(stream, result, io),
+                    }
                 }
                 Output::Renewal { .. } => unreachable!("it has become a reply"),
                 Output::SetTimer(timer) => {
@@ -595,6 +726,7 @@ impl MemberNode {
                 }
             }
         }
+        self.calls.follow(&mut self.member, io);
         self.monitor.check(&self.member);
         self.note_scans();
         self.activity.changed_from = self.member.take_changed_from();
@@ -731,6 +863,15 @@ impl MemberNode {
     }
 }
 
+/// Tells the callers that wait for it that a member listens.
+fn greet_callers(schedule: &Schedule, io: &mut Io<'_>) {
+    for (node, kind) in (0..).map(NodeId).zip(NodeKind::all(schedule)) {
+        if matches!(kind, NodeKind::Caller(at) if schedule.callers[at].reconnects) {
+            io.send(node, Message::Call { id: 0, frame: Box::new(CallFrame::Listening) });
+        }
+    }
+}
+
 /// Whether a service manager should try again.
 fn no_start(error: &RecoveryError) -> NoStart {
     let error = match error {
@@ -758,7 +899,7 @@ fn to_timer_id(timer: Timer) -> TimerId {
     TimerId(TIMERS.iter().position(|it| *it == timer).expect("TIMERS lists every timer") as u32)
 }
 
-/// `None` for the timer of a read.
+/// `None` for the timer of a read, and that of the calls.
 pub(crate) fn from_timer_id(timer: TimerId) -> Option<Timer> {
     TIMERS.get(timer.0 as usize).copied()
 }

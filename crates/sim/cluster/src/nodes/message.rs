@@ -10,6 +10,7 @@ use quorate_mvcc::WatchNews;
 use quorate_raft::{AppendOutcome, Body};
 use serde_json::{Value, json};
 
+use super::calls::CallFrame;
 use crate::schedule::MessageKind;
 
 /// A node's access to the world.
@@ -36,6 +37,13 @@ pub enum Message {
         /// The answer.
         result: Box<Result<Response, Error>>,
     },
+    /// Between a client and the member that serves its call.
+    Call {
+        /// The client's number for the call, from those of its requests.
+        id: u32,
+        /// The call, or an answer to it.
+        frame: Box<CallFrame>,
+    },
     /// Between a watcher and a member.
     Stream {
         /// The connection that carries the frame.
@@ -52,7 +60,10 @@ impl Message {
         match self {
             Message::Peer(message) => MessageKind::of(message),
             Message::Request { .. } => MessageKind::Request,
-            Message::Reply { .. } => MessageKind::Reply,
+            Message::Call { frame, .. } if matches!(**frame, CallFrame::Begin(_)) => {
+                MessageKind::Request
+            }
+            Message::Reply { .. } | Message::Call { .. } => MessageKind::Reply,
             Message::Stream { .. } => MessageKind::Frame,
         }
     }
@@ -101,6 +112,12 @@ impl Message {
                 (connection, number).hash(&mut hasher);
                 frame.digest(&mut hasher);
             }
+            Message::Call { id, frame } => {
+                hasher.write_u32(*id);
+                if let CallFrame::Answer(answer) = frame.as_ref() {
+                    answer.as_ref().map(|outcome| outcome.header()).hash(&mut hasher);
+                }
+            }
             Message::Request { id, .. } => hasher.write_u32(*id),
             Message::Reply { id, result } => {
                 hasher.write_u32(*id);
@@ -137,6 +154,7 @@ impl Message {
             Message::Stream { connection, number, frame } => json!({ "stream": {
                 "connection": connection.number, "number": number, "says": frame.describe(),
             } }),
+            Message::Call { id, frame } => json!({ "call": id, "says": frame.in_words() }),
             Message::Request { id, request, .. } => {
                 json!({ "request": id, "asks": format!("{request:?}") })
             }

@@ -5,6 +5,8 @@
 
 mod alarm_recovery;
 mod backup_reader;
+mod call_history;
+pub(crate) mod calls;
 mod client_session;
 mod coverage_marks;
 mod fault_triggers;
@@ -22,6 +24,7 @@ pub(crate) mod step_descriptions;
 mod watch_streams;
 
 mod admin_requests;
+mod caller;
 mod client;
 mod knowledge;
 mod locker;
@@ -32,6 +35,7 @@ mod watcher;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+pub(crate) use caller::CallerNode;
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
 pub(crate) use locker::{LockerNode, LostKey};
@@ -67,6 +71,7 @@ pub(crate) enum NodeKind {
     Locker(usize),
     Operator,
     Watcher(usize),
+    Caller(usize),
 }
 
 impl NodeKind {
@@ -78,11 +83,15 @@ impl NodeKind {
         nodes.extend((0..schedule.lockers.len()).map(NodeKind::Locker));
         nodes.extend((!schedule.operator.operations.is_empty()).then_some(NodeKind::Operator));
         nodes.extend((0..schedule.watchers.len()).map(NodeKind::Watcher));
+        nodes.extend((0..schedule.callers.len()).map(NodeKind::Caller));
         nodes
     }
 
     /// The node that records its requests under this id.
     pub(crate) fn of_client(client: ClientId) -> NodeKind {
+        if client >= call_history::FIRST_CLIENT {
+            return NodeKind::Member;
+        }
         let locker = locker::index_of(client).map(NodeKind::Locker);
         let watcher = watcher::index_of(client).map(NodeKind::Watcher);
         // The lockers' ids lie above the watchers'.
@@ -102,6 +111,7 @@ impl NodeKind {
             NodeKind::Locker(index) => Some(format!("locker {index}")),
             NodeKind::Operator => Some("the operator".to_owned()),
             NodeKind::Watcher(index) => Some(format!("watcher {index}")),
+            NodeKind::Caller(index) => Some(format!("caller {index}")),
         }
     }
 }
@@ -114,6 +124,7 @@ pub(crate) enum ClusterNode {
     Operator(Box<OperatorNode>),
     Watcher(Box<WatcherNode>),
     Locker(Box<LockerNode>),
+    Caller(Box<CallerNode>),
 }
 
 impl ClusterNode {
@@ -128,6 +139,7 @@ impl ClusterNode {
             ClusterNode::Operator(operator) => operator.describe(),
             ClusterNode::Watcher(watcher) => watcher.describe(),
             ClusterNode::Locker(locker) => locker.describe(),
+            ClusterNode::Caller(caller) => caller.describe(),
         }
     }
 }

@@ -25,6 +25,11 @@ pub(super) struct RenewalStreams {
 }
 
 impl RenewalStreams {
+    /// How many streams have had their answer, and are not closed yet.
+    pub(super) fn answered(&self) -> usize {
+        self.answered.len()
+    }
+
     /// The step with which the member begins a renewal.
     pub(super) fn renew(
         &mut self,

@@ -109,6 +109,7 @@ pub(crate) fn of_message(message: &Message) -> Description {
         Message::Peer(PeerMessage::Store { message, .. }) => of_store(message),
         Message::Request { request, .. } => of_request(request),
         Message::Reply { result, .. } => of_reply(result),
+        Message::Call { frame, .. } => say("call", &[], frame.in_words()),
         Message::Stream { frame, .. } => of_frame(frame),
     }
 }

@@ -122,6 +122,10 @@ struct ServerStream {
 }
 
 impl Streams {
+    pub(super) fn count(&self) -> usize {
+        self.open.len()
+    }
+
     /// Takes a watcher's frame. Returns the requests to pass to the member, with their streams.
     pub(super) fn receive(
         &mut self,

@@ -24,11 +24,12 @@ use super::steering::Steering;
 use super::{Stopped, altered_entries};
 use crate::check_exceptions::Exception;
 use crate::invariants::{ClusterEvent, Invariants, Observation, ShadowCluster};
+use crate::nodes::calls::CALLS_TIMER;
 use crate::nodes::held_states::Pairs;
 use crate::nodes::state_features::StatesByRole;
 use crate::nodes::step_descriptions::{self, MemberState};
 use crate::nodes::{
-    ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message, NodeKind,
+    CallerNode, ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message, NodeKind,
     OperatorContext, OperatorNode, SharedState, WatcherNode, from_timer_id, replica_record,
     to_node, to_raft_id,
 };
@@ -265,7 +266,7 @@ impl Cluster {
     /// Whether a member gets a message that the network has delivered to its node.
     fn reaches(&mut self, member: &Member, from: NodeId, message: &Message) -> bool {
         match message {
-            Message::Request { id, .. } => self.arrives_first(from, *id),
+            Message::Request { id, .. } | Message::Call { id, .. } => self.arrives_first(from, *id),
             Message::Peer(message)
                 if !self.admits(member, from) || !member.has_room_for(message) =>
             {
@@ -342,6 +343,7 @@ impl System for Cluster {
                 ClusterNode::Client(ClientNode::boot(schedule, at, steered, io).into())
             }
             NodeKind::Locker(at) => ClusterNode::Locker(LockerNode::boot(schedule, at, io).into()),
+            NodeKind::Caller(at) => ClusterNode::Caller(CallerNode::boot(schedule, at, io).into()),
             NodeKind::Operator => {
                 let steered = self.steering.changes().cloned().collect();
                 ClusterNode::Operator(OperatorNode::boot(schedule, steered, io).into())
@@ -390,6 +392,7 @@ impl System for Cluster {
                 let traced = Some(&member.member).filter(|_| io.is_traced());
                 let before = traced.map(|it| (MemberState::of(it), replica_record::of(it)));
                 member.handle(input, acknowledged, io);
+                member.call_history.record(&mut self.shared.recorder, io);
                 self.aim(member, io);
                 if let Some((state, replica)) = before {
                     step_descriptions::note_step(&state, member, io);
@@ -402,6 +405,7 @@ impl System for Cluster {
             }
             ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.shared, io),
             ClusterNode::Locker(locker) => locker.handle(input, &mut self.shared, io),
+            ClusterNode::Caller(caller) => caller.handle(input, &self.shared, io),
             ClusterNode::Operator(operator) => {
                 let (before, shadow) = (operator.pending_id, &self.invariants.shadow);
                 let stays_down =
@@ -520,6 +524,7 @@ impl System for Cluster {
     fn timer_name(&self, node: NodeId, timer: TimerId) -> Option<String> {
         self.is_member(node).then(|| match from_timer_id(timer) {
             Some(timer) => format!("{timer:?}").to_lowercase(),
+            None if timer == CALLS_TIMER => "calls".to_owned(),
             None => "read".to_owned(),
         })
     }

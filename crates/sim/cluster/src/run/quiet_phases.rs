@@ -224,6 +224,12 @@ fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<Symptom> {
                 .about(&[&node]),
         );
     }
+    if let Some((what, count)) = state.leftover() {
+        let case = format!("left-over/{}", what.replace(' ', "-"));
+        return Some(
+            Symptom::new(&case, format!("{node} still has {count} {what}")).about(&[&node]),
+        );
+    }
     if member.is_writing() {
         return Some(
             Symptom::new("disk-busy", format!("the disk of {node} is still at work"))

@@ -23,9 +23,24 @@ pub struct LockerPlan {
     /// may still take effect, after all later ones.
     #[serde(rename = "haste_ns", default, skip_serializing_if = "Option::is_none")]
     pub haste: Option<Nanos>,
+    /// How it calls etcd's services. If left out, it sends each request of the recipes itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<ServicePlan>,
     /// The turns of the locker. After the last one it begins again with the first.
     #[serde(rename = "turn")]
     pub turns: Vec<Turn>,
+}
+
+/// How a locker calls the Lock and Election services of the members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ServicePlan {
+    /// How long a member takes during faults to notice that the locker has given a call up.
+    #[serde(rename = "unnoticed_ns")]
+    pub unnoticed: Nanos,
+    /// etcd's `hasleader`: a member without a leader has to refuse the call.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_leader: bool,
 }
 
 /// One turn of a locker.

@@ -26,6 +26,7 @@ pub mod syntax;
 mod work_per_step;
 
 mod auth;
+mod callers;
 mod key;
 mod kv;
 mod leases;
@@ -39,6 +40,7 @@ pub use aftermath::{Aftermath, DiskPart, HungDisk, Outsider};
 pub use aim::{Aim, LastCopy};
 pub use auth::{AuthAction, Keys, Permits};
 pub use buffer_sizes::{Tuning, store_segment_bytes};
+pub use callers::{Asks, BudgetPlan, CallerPlan, PlannedCall};
 use cluster_config::MAX_DRIFT_PPM;
 pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub use disk_delays::{Delays, DiskDelays};
@@ -48,7 +50,7 @@ use holds::{HELD, STATES, held_input};
 pub use key::Key;
 pub use kv::{Action, ClientPlan, Keeps, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
-pub use locks::{Ending, LockerPlan, Turn, Wants};
+pub use locks::{Ending, LockerPlan, ServicePlan, Turn, Wants};
 pub(crate) use membership::ADMINISTER_KINDS;
 pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 #[doc(hidden)]
@@ -132,6 +134,12 @@ pub struct Schedule {
     /// The clients that take locks and campaign in elections.
     #[serde(default, rename = "locker", skip_serializing_if = "Vec::is_empty")]
     pub lockers: Vec<LockerPlan>,
+    /// The clients that ask for a status, a backup, a token or a long answer.
+    #[serde(default, rename = "caller", skip_serializing_if = "Vec::is_empty")]
+    pub callers: Vec<CallerPlan>,
+    /// What they may hold at each member. If left out, more than any run uses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budgets: Option<BudgetPlan>,
     /// The operator, which changes the cluster.
     #[serde(default)]
     pub operator: OperatorPlan,
@@ -200,6 +208,12 @@ impl Schedule {
         if let Some(at) = self.lockers.iter().position(|locker| locker.turns.is_empty()) {
             return Err(format!("locker {at} has no turns: give it one at least"));
         }
+        let mut services = self.lockers.iter().filter_map(|locker| locker.service);
+        if services.any(|service| service.unnoticed > MAX_DELAY) {
+            return Err(format!("a locker's unnoticed_ns is too long: give at most {MAX_DELAY}"));
+        }
+        self.callers.iter().try_for_each(|caller| caller.check(self.cluster.member_nodes()))?;
+        self.budgets.map_or(Ok(()), BudgetPlan::check)?;
         self.faults.iter().try_for_each(check_names)?;
         self.check_faults_at_rest()?;
         self.check_operator()

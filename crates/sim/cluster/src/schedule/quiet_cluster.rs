@@ -72,6 +72,8 @@ pub(super) fn without_entries(scenario: &str) -> Schedule {
         clients: Vec::new(),
         watchers: Vec::new(),
         lockers: Vec::new(),
+        callers: Vec::new(),
+        budgets: None,
         operator: OperatorPlan::default(),
         faults: Vec::new(),
     }

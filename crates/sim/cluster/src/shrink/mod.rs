@@ -134,7 +134,7 @@ fn remove_what_comes_later(shrinker: &mut Shrinker) {
     });
 }
 
-/// Removes the plans of the operator, watchers and lockers.
+/// Removes the plans of the operator, watchers, lockers and callers.
 fn remove_plans(shrinker: &mut Shrinker) {
     shrinker.remove_from(|schedule| &mut schedule.operator.operations);
     shrinker.remove_from(|schedule| &mut schedule.watchers);
@@ -144,6 +144,10 @@ fn remove_plans(shrinker: &mut Shrinker) {
     shrinker.remove_from(|schedule| &mut schedule.lockers);
     for at in 0..shrinker.best.lockers.len() {
         shrinker.remove_from(|schedule| &mut schedule.lockers[at].turns);
+    }
+    shrinker.remove_from(|schedule| &mut schedule.callers);
+    for at in 0..shrinker.best.callers.len() {
+        shrinker.remove_from(|schedule| &mut schedule.callers[at].calls);
     }
 }
 

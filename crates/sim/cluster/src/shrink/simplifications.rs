@@ -5,9 +5,17 @@ use quorate_engine::{Fault, Nanos, NodeId};
 use crate::schedule::{Delays, DiskDelays, LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES};
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 36] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 41] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
+    |schedule| schedule.lockers.iter_mut().for_each(|locker| locker.service = None),
+    |schedule| {
+        let services = schedule.lockers.iter_mut().flat_map(|locker| &mut locker.service);
+        services.for_each(|service| service.unnoticed = Nanos::ZERO);
+    },
+    |schedule| schedule.callers.clear(),
+    |schedule| schedule.callers.iter_mut().for_each(|caller| caller.reconnects = false),
+    |schedule| schedule.budgets = None,
     |schedule| schedule.operator.operations.clear(),
     |schedule| (schedule.phases.absent, schedule.aftermath.outsiders) = (Vec::new(), Vec::new()),
     |schedule| schedule.aftermath.outsiders.clear(),
@@ -90,11 +98,12 @@ pub(super) fn without_last_member(schedule: &Schedule) -> Option<Schedule> {
     smaller.phases.absent.retain(|node| *node != gone);
     smaller.faults.retain_mut(|scheduled| remove_node(&mut scheduled.fault, gone));
     smaller.phases.at_rest.retain_mut(|fault| remove_node(fault, gone));
-    // Clients, watchers and lockers that asked this node ask another one.
+    // Clients of any kind that asked this node ask another one.
     let asked = smaller.clients.iter_mut().flat_map(|client| &mut client.operations);
     (asked.filter(|operation| !operation.is_aimed()).map(|operation| &mut operation.member))
         .chain(smaller.watchers.iter_mut().map(|watcher| &mut watcher.member))
         .chain(smaller.lockers.iter_mut().map(|locker| &mut locker.member))
+        .chain(smaller.callers.iter_mut().flat_map(|it| &mut it.calls).map(|call| &mut call.member))
         .for_each(|member| member.0 %= left);
     Some(smaller)
 }

@@ -34,6 +34,7 @@ pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     workloads::check_auth(spec)?;
     workloads::check_watchers(spec)?;
     workloads::check_lockers(spec)?;
+    workloads::check_callers(spec)?;
     spec.nemesis().check()?;
     check_links(spec)
 }

@@ -4,6 +4,7 @@ use super::{MAX_CLIENTS, Spec, check_range};
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::Within;
+use crate::schedule::MAX_DELAY;
 
 const MAX_KEYS: u32 = 1_000;
 /// Each client has ten thousand numbers for its values, one per operation.
@@ -141,5 +142,23 @@ pub(super) fn check_lockers(spec: &Spec) -> Result<(), Misfit> {
     let Some(lockers) = &spec.lockers else { return Ok(()) };
     let what = format!("count is {}..{}", lockers.count.least, lockers.count.most);
     check_range("lockers.count", lockers.count, 1..=MAX_LOCKERS, what)?;
-    check_ttl("lockers.ttl", lockers.ttl)
+    check_ttl("lockers.ttl", lockers.ttl)?;
+    check_delay("lockers.unnoticed", lockers.unnoticed)
+}
+
+/// More callers than these would leave the other clients no room.
+const MAX_CALLERS: u32 = 20;
+
+pub(super) fn check_callers(spec: &Spec) -> Result<(), Misfit> {
+    let Some(callers) = &spec.callers else { return Ok(()) };
+    let what = format!("count is {}..{}", callers.count.least, callers.count.most);
+    check_range("callers.count", callers.count, 1..=MAX_CALLERS, what)?;
+    check_delay("callers.think", callers.think)
+}
+
+fn check_delay(path: &str, given: Within<Nanos>) -> Result<(), Misfit> {
+    if given.most <= MAX_DELAY {
+        return Ok(());
+    }
+    misfit(path, format!("{} is too long", given.most), format!("give at most {MAX_DELAY}"))
 }

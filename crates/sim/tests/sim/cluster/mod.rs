@@ -90,6 +90,8 @@ fn quiet() -> Schedule {
         clients: vec![client(1), client(2)],
         watchers: Vec::new(),
         lockers: Vec::new(),
+        callers: Vec::new(),
+        budgets: None,
         operator: OperatorPlan::default(),
         faults: Vec::new(),
     }
@@ -196,6 +198,7 @@ fn lockers_hold_their_name_one_after_the_other_even_if_some_die() {
         ttl: 1,
         session: false,
         haste: None,
+        service: None,
         turns,
     };
     let observes =

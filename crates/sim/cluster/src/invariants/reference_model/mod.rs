@@ -9,12 +9,14 @@
 //! | `log_entries` | Each entry is a request that a client sent, or one that members make themselves. |
 //! | `forwarded_requests` | Each request that a follower passes on is one that a client waits for. |
 //! | `response_checks` | Each field of each response, and the reason of each refusal. |
+//! | `call_checks` | The answers and writes of the calls that a member serves: locks, logins, status, backups. |
 //! | `overload` | The cause of each refusal for lack of room. |
 //! | `membership_changes` | The answers to membership changes and leadership transfers. |
 //! | `state_comparison` | The state of each member. |
 //! | `token_lifetimes` | How long a member honours a token. |
 //! | `watch_permissions` | The permissions of open watches. |
 
+mod call_checks;
 mod forwarded_requests;
 mod log_entries;
 mod membership_changes;
@@ -161,6 +163,9 @@ impl AsDocumented {
         self.check_load(step)?;
         for reply in &activity.replies {
             self.check_reply(reply, &Responder::of(change, member, reply, run.shadow))?;
+        }
+        if let Some(turn) = &activity.call_turn {
+            self.check_call(turn, change, member)?;
         }
         if has_applied || !activity.watch_requests.is_empty() {
             self.members[change.member].logged.retain(|entry| entry.index > applied);

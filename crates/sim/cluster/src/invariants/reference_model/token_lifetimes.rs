@@ -75,6 +75,12 @@ impl TokenLifetimes {
         self.known.get(token).is_some_and(|used| now - used.earliest < self.ttl)
     }
 
+    /// Like [`TokenLifetimes::note_answer`], for a call that shows its token without a request.
+    pub(super) fn note_visit(&mut self, token: &str, now: u64, is_served: bool) -> bool {
+        *self.open.entry(token.to_owned()).or_default() += 1;
+        self.note_answer(token, (now, now), is_served)
+    }
+
     /// Returns whether the member has served a request whose token had expired when it came.
     pub(super) fn note_answer(
         &mut self,

@@ -5,8 +5,12 @@
 //! the lock. In other turns it acquires the lock twice, dies, sleeps past its lease, or times out
 //! in the queue.
 //!
+//! With a [`ServicePlan`](crate::schedule::ServicePlan), it calls a member's [`service`] instead.
+//!
 //! In the history a locker is four clients: for its lock, its requests, its renewals and its
 //! watches.
+
+mod service;
 
 use std::sync::Arc;
 
@@ -15,7 +19,9 @@ use quorate_engine::{Input, Nanos, NodeId, TimerId};
 use quorate_history::{
     ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, OperationId, Time,
 };
-use quorate_member::recipes::{Acquisition, Departure, LockKey, Observation, RecipeStep, proclaim};
+use quorate_member::recipes::{
+    Acquisition, Departure, LockKey, Observation, RecipeError, RecipeStep, proclaim,
+};
 use quorate_member::{
     Error, LeaseRequest, Request, Response, ResponseBody, StreamRequest, StreamResponse,
 };
@@ -26,6 +32,7 @@ use quorate_mvcc::{
 use quorate_oracle::symptom::Symptom;
 use serde_json::{Value as Json, json};
 
+use crate::nodes::calls::{CallFrame, Method};
 use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, lease, to_watch, to_watch_response};
@@ -70,6 +77,8 @@ pub(crate) struct LockerNode {
     session: ClientSession,
     renewal_session: ClientSession,
     waiting: Option<PendingWatch>,
+    /// The id of the call whose answer the locker waits for.
+    open_call: Option<u32>,
     /// The last key whose deletion the locker waited for in this turn.
     waited_for: Option<Bytes>,
     /// The header of the last answer.
@@ -108,6 +117,8 @@ enum TurnState {
     Holding(Hold),
     Releasing(Departure),
     Observing(Observation),
+    /// A member acquires, releases or observes for the locker.
+    Calling(Method),
 }
 
 #[derive(Debug)]
@@ -157,6 +168,7 @@ impl LockerNode {
             session: session(0, TIMEOUT),
             renewal_session: session(1, RENEWAL_TIMEOUT),
             waiting: None,
+            open_call: None,
             waited_for: None,
             header: None,
             held_since_heal: false,
@@ -211,7 +223,9 @@ impl LockerNode {
     pub(crate) fn unfinished_turn(&self) -> Option<Symptom> {
         let (case, what) = match self.state {
             TurnState::Idle => return None,
-            TurnState::Acquiring(_) => ("locker-waits", "still waits for"),
+            TurnState::Acquiring(_) | TurnState::Calling(Method::Acquire { .. }) => {
+                ("locker-waits", "still waits for")
+            }
             _ => ("locker-holds", "has not released"),
         };
         Some(Symptom::new(case, format!("locker {} {what} lock{}", self.index, self.plan().name)))
@@ -232,10 +246,13 @@ impl LockerNode {
         self.loss = None;
         match input {
             Input::Timer(ADVANCE) => self.advance(run, io),
-            Input::Timer(TIMEOUT) => {
-                self.session.give_up(run, io);
-                self.answered(Err(Error::TimedOut), run, io);
-            }
+            Input::Timer(TIMEOUT) => match self.open_call.and(self.method()) {
+                Some(method) => self.fail_over(&method, run, io),
+                None => {
+                    self.session.give_up(run, io);
+                    self.answered(Err(Error::TimedOut), run, io);
+                }
+            },
             Input::Timer(RENEW) => self.renew(run, io),
             Input::Timer(RENEWAL_TIMEOUT) => {
                 self.renewal_session.give_up(run, io);
@@ -253,6 +270,13 @@ impl LockerNode {
                     self.answered(result, run, io);
                 }
             }
+            Input::Message { message: Message::Call { id, frame }, .. } => {
+                if let CallFrame::Answer(answer) = *frame
+                    && let Some(method) = self.method().filter(|_| self.open_call == Some(id))
+                {
+                    self.call_answered(&method, answer, run, io);
+                }
+            }
             Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
                 let Some(waiting) = &mut self.waiting else { return };
                 for frame in waiting.stream.receive(connection, number, frame) {
@@ -265,11 +289,25 @@ impl LockerNode {
         }
     }
 
+    /// The call that the turn needs now, if any.
+    fn method(&self) -> Option<Method> {
+        if let TurnState::Calling(method) = &self.state { Some(method.clone()) } else { None }
+    }
+
+    fn uses_service(&self) -> bool {
+        self.plan().service.is_some()
+    }
+
+    /// Whether the turn may use the lease of the last.
+    fn keeps_session(&self) -> bool {
+        self.campaigns() || self.uses_service()
+    }
+
     /// Takes the next step of the turn.
     fn advance(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         match &self.state {
             TurnState::Idle => self.begin_turn(run, io),
-            TurnState::Granting if self.has_session && self.campaigns() => {
+            TurnState::Granting if self.has_session && self.keeps_session() => {
                 io.mark("session-used-again");
                 self.has_session = false;
                 self.compete(run, io);
@@ -305,29 +343,33 @@ impl LockerNode {
             TurnState::Releasing(departure) => match departure.next() {
                 RecipeStep::Ask(request) => self.request(request, run, io),
                 RecipeStep::Wait(_) => unreachable!("a release needs no watch"),
-                RecipeStep::Done(result) => {
-                    let operation = self.operation.take().expect("an Unlock is pending");
-                    let now = world_time(io.now());
-                    match result {
-                        Ok(()) => {
-                            self.has_session = self.plan().session && self.campaigns();
-                            run.recorder.ok(
-                                now,
-                                operation,
-                                self.header.clone().expect("it got an answer"),
-                            );
-                        }
-                        Err(error) => run.recorder.info(now, operation, error.to_string()),
-                    }
-                    self.rest(self.turn().pace, io);
-                }
+                RecipeStep::Done(result) => self.released(result, run, io),
             },
             TurnState::Observing(observation) => match observation.next() {
                 RecipeStep::Ask(request) => self.request(request, run, io),
                 RecipeStep::Wait(watch) => self.wait(watch, run, io),
                 RecipeStep::Done(_) => self.rest(BACKOFF, io),
             },
+            TurnState::Calling(method) => self.call(method.clone(), run, io),
         }
+    }
+
+    fn released(
+        &mut self,
+        result: Result<(), RecipeError>,
+        run: &mut SharedState,
+        io: &mut Io<'_>,
+    ) {
+        let operation = self.operation.take().expect("an Unlock is pending");
+        let now = world_time(io.now());
+        match result {
+            Ok(()) => {
+                self.has_session = self.plan().session && self.keeps_session();
+                run.recorder.ok(now, operation, self.header.clone().expect("it got an answer"));
+            }
+            Err(error) => run.recorder.info(now, operation, error.to_string()),
+        }
+        self.rest(self.turn().pace, io);
     }
 
     fn begin_turn(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
@@ -345,7 +387,10 @@ impl LockerNode {
             Wants::Observe if is_bounded && !run.phase.is_healed() => {
                 io.set_timer(GIVE_UP, self.turn().patience);
                 self.observed = None;
-                TurnState::Observing(Observation::of(self.name()))
+                match self.uses_service() {
+                    true => TurnState::Calling(Method::Observe(self.name())),
+                    false => TurnState::Observing(Observation::of(self.name())),
+                }
             }
             _ => TurnState::Granting,
         };
@@ -379,7 +424,8 @@ impl LockerNode {
         };
         let mut pause = if failed { BACKOFF } else { Nanos::ZERO };
         match &mut self.state {
-            TurnState::Idle => {}
+            // The locker has logged in for its call.
+            TurnState::Idle | TurnState::Calling(_) => {}
             TurnState::Granting if failed => {}
             TurnState::Granting => self.compete(run, io),
             TurnState::Acquiring(acquisition) => {
@@ -431,11 +477,13 @@ impl LockerNode {
         }
         self.operation = Some(run.recorder.invoke(now, client(self.index, 0), op));
         let switches = self.reacquired_from.is_some() && self.mixes_services();
-        self.state = TurnState::Acquiring(if self.campaigns() != switches {
-            Acquisition::campaign(name, id, self.value_of_write(0))
-        } else {
-            Acquisition::lock(name, id)
-        });
+        let campaigns = self.campaigns() != switches;
+        let value = if campaigns { self.value_of_write(0) } else { Bytes::new() };
+        self.state = match self.uses_service() {
+            true => TurnState::Calling(Method::Acquire { name, lease: id, value }),
+            false if campaigns => TurnState::Acquiring(Acquisition::campaign(name, id, value)),
+            false => TurnState::Acquiring(Acquisition::lock(name, id)),
+        };
     }
 
     /// The value of one of the locker's writes, different each time.
@@ -510,26 +558,23 @@ impl LockerNode {
             }
             Ending::Release | Ending::Sleep | Ending::AskAgain => {
                 let place = hold.place.clone();
-                let departure = if self.campaigns() || self.mixes_services() {
-                    Departure::resign(&place)
-                } else {
-                    Departure::unlock(place.key.clone())
+                let key = place.key.clone();
+                let resigns = self.campaigns() || self.mixes_services();
+                let state = match (self.uses_service(), resigns) {
+                    (true, true) => TurnState::Calling(Method::Resign(place)),
+                    (true, false) => TurnState::Calling(Method::Unlock(place.key)),
+                    (false, true) => TurnState::Releasing(Departure::resign(&place)),
+                    (false, false) => TurnState::Releasing(Departure::unlock(place.key)),
                 };
-                self.release(place.key, departure, run, io);
+                self.release(key, state, run, io);
             }
         }
     }
 
-    fn release(
-        &mut self,
-        key: Bytes,
-        departure: Departure,
-        run: &mut SharedState,
-        io: &mut Io<'_>,
-    ) {
+    fn release(&mut self, key: Bytes, state: TurnState, run: &mut SharedState, io: &mut Io<'_>) {
         let op = EtcdOp::Unlock { key: Data::from(&key[..]) };
         self.operation = Some(run.recorder.invoke(world_time(io.now()), client(self.index, 0), op));
-        self.state = TurnState::Releasing(departure);
+        self.state = state;
         self.advance(run, io);
     }
 
@@ -540,6 +585,10 @@ impl LockerNode {
                 Some(acquisition.clone())
             }
             TurnState::Observing(_) => None,
+            TurnState::Calling(Method::Acquire { .. }) if run.phase.is_healed() => return,
+            TurnState::Calling(Method::Acquire { .. } | Method::Observe(_)) => {
+                return self.abandon_turn("it lost patience", run, io);
+            }
             _ => return,
         };
         if self.waiting.is_none() {
@@ -552,7 +601,7 @@ impl LockerNode {
         let operation = self.operation.take().expect("a Lock is pending");
         run.recorder.info(world_time(io.now()), operation, "it lost patience");
         let clean_up = acquisition.clean_up().expect("a call that waits has written its key");
-        self.release(acquisition.key().clone(), clean_up, run, io);
+        self.release(acquisition.key().clone(), TurnState::Releasing(clean_up), run, io);
     }
 
     fn rest(&mut self, pause: Nanos, io: &mut Io<'_>) {

@@ -2,6 +2,7 @@
 
 use std::io::{self, Read as _};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use quorate_history::EventKind;
 use tokio::io::Interest;
@@ -48,10 +49,12 @@ pub fn run_client(
     status: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(run_client_until(wait_for_finish(), access, workload, process, event, status))
+    let client = run_client_until(wait_for_finish(), access, workload, process, event, status);
+    runtime.block_on(client).map(drop)
 }
 
 /// Like [`run_client`], in the caller's runtime. The final round begins when `finish` is ready.
+/// Returns whether all watches have caught up with it.
 ///
 /// # Errors
 /// If a certificate cannot be used.
@@ -62,7 +65,7 @@ pub async fn run_client_until(
     process: ClientProcess,
     event: impl FnMut(EventKind) + Send + 'static,
     status: impl Fn(&str) + Send + Sync + 'static,
-) -> Result<(), Error> {
+) -> Result<bool, Error> {
     let mut run =
         RunContext::new(workload, Cluster::new(access)?, EventLog::new(event), Box::new(status));
     (run.start, run.first_lease) = (process.start, (i64::from(process.start) << 31) + 1);
@@ -81,10 +84,10 @@ pub async fn run_client_until(
     tasks.spawn(Requester::new(&client).run(required));
     tasks.spawn(async move {
         finish.await;
-        run.is_finishing.send_replace(true);
+        client.run.is_finishing.send_replace(true);
     });
     tasks.join_all().await;
-    Ok(())
+    Ok(!run.has_lagging_watch.load(Relaxed))
 }
 
 /// Reads standard input without a thread: each read follows a notification, and so does not block.

@@ -1,7 +1,7 @@
 //! The state that clients share, the state that one client's tasks share, and their choice of
 //! member.
 
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -38,6 +38,8 @@ pub(crate) struct RunContext {
     pub(crate) is_finishing: watch::Sender<bool>,
     /// No client compacts beyond this revision.
     pub(crate) max_compaction: AtomicU64,
+    /// Whether a watch has not reached its client's final write in time.
+    pub(crate) has_lagging_watch: AtomicBool,
     status: StatusSink,
     /// The last status about each member.
     last_status: Mutex<Vec<String>>,
@@ -66,6 +68,7 @@ impl RunContext {
             first_lease: 1,
             is_finishing: watch::Sender::new(false),
             max_compaction: AtomicU64::new(u64::MAX),
+            has_lagging_watch: AtomicBool::new(false),
             status,
         }
     }

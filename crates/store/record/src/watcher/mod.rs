@@ -138,6 +138,7 @@ impl Watcher {
         let (run, member) = (&self.client.run, self.route.member);
         let missed = self.final_revision.borrow().filter(|it| !self.stream.has_reached(*it));
         if let Some(revision) = missed {
+            run.has_lagging_watch.store(true, Relaxed);
             let endpoint = &run.cluster.access.endpoints[member];
             run.report(member, format!("a watch at {endpoint} did not reach revision {revision}"));
         }

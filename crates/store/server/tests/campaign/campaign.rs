@@ -26,8 +26,8 @@ pub(crate) fn run(runs: u64) -> ExitCode {
             if number >= runs {
                 return;
             }
-            if let Err(report) = judge(first_seed.wrapping_add(number), number % REPEAT_EVERY == 0)
-            {
+            let repeats = number.is_multiple_of(REPEAT_EVERY);
+            if let Err(report) = judge(first_seed.wrapping_add(number), repeats) {
                 failure.get_or_init(|| (number, report));
             }
         }

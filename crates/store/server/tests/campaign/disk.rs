@@ -14,8 +14,9 @@ pub(crate) struct FaultyDisk {
 }
 
 impl FaultyDisk {
-    pub(crate) fn set_fails_next_write(&self, fails: bool) {
-        self.fails_next_write.store(fails, Relaxed);
+    /// Returns whether the next write was still to fail.
+    pub(crate) fn set_fails_next_write(&self, fails: bool) -> bool {
+        self.fails_next_write.swap(fails, Relaxed)
     }
 
     /// Loses all that was not synced, or a random half of it.

@@ -188,7 +188,9 @@ impl Episode<'_> {
             Process::DiskFails => {
                 member.disk.set_fails_next_write(true);
                 self.let_it_last().await;
-                member.disk.set_fails_next_write(false);
+                if !member.disk.set_fails_next_write(false) {
+                    self.expect_halt().await;
+                }
                 self.cut_power(victim);
             }
         }
@@ -219,6 +221,16 @@ impl Episode<'_> {
             Err(status) if is_from_member(&status) => {}
             other => violated("RefusesInTime", format!("{}: {other:?}", name(self.victim))),
         }
+    }
+
+    /// After a failed write nobody knows what the disk holds.
+    async fn expect_halt(&self) {
+        let ended = async {
+            while !self.cluster.has_ended(self.victim) {
+                sleep(Duration::from_millis(100)).await;
+            }
+        };
+        in_time(&format!("{} halts after a failed write", name(self.victim)), ended).await;
     }
 
     /// A member that stops answers the clients that wait, and ends soon.

@@ -73,7 +73,10 @@ async fn repeat(cluster: &Cluster, member: usize, probe: Probe) {
         let answer = match probe {
             Probe::Status => client.call(PROBE_TIMEOUT, async |to| target.status(to).await).await,
             Probe::Backup => client.call(PROBE_TIMEOUT, async |to| target.backup(to).await).await,
-            Probe::Intruder => Ok(target.intrude().await),
+            Probe::Intruder => {
+                target.intrude().await;
+                Ok(())
+            }
         };
         if is_last && answer.is_ok() {
             return;

@@ -44,16 +44,13 @@ pub(crate) async fn run(cluster: &Cluster, has_users: bool, shares_store: bool) 
         process.number = number;
         let (events, notes) = (cluster.journal.clone(), cluster.journal.clone());
         let event = move |event| events.record(number, event);
-        let status = move |status: &str| {
-            if status.starts_with("a watch at") {
-                violated("Liveness", status);
-            }
-            notes.note(status.to_owned());
-        };
+        let status = move |status: &str| notes.note(status.to_owned());
         run_client_until(finish, access.clone(), workload.clone(), process, event, status)
     };
     for ended in join_all((0..CLIENTS).map(client)).await {
-        ended.expect("the clients have no certificates");
+        if !ended.expect("the clients have no certificates") {
+            violated("Liveness", "a watch has not reached the last write; a note says which");
+        }
     }
 }
 

@@ -11,7 +11,7 @@ const CALLS: u32 = 7;
 const MAX_COPIES: u64 = 6;
 /// Long enough for an eviction.
 const UNREAD: Within<Nanos> = Within::new(Nanos::from_millis(20), Nanos::from_millis(2_000));
-const MIN_PATIENCE: Nanos = Nanos::from_millis(1);
+const MIN_TIMEOUT: Nanos = Nanos::from_millis(1);
 /// From less than one answer to a few dozen.
 const ANSWER_BYTES: Within<u32> = Within::new(256, 16 << 10);
 const MAX_ALLOWANCE_BYTES: u64 = 512;
@@ -31,7 +31,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &mut Schedule) {
         let unread = UNREAD.draw_magnitude(stream);
         // Most calls get the time to wait for a leader, and then for their request.
         let longest = cluster.request_timeout * 3;
-        let haste = Within::new(MIN_PATIENCE.min(longest), longest).draw_magnitude(stream);
+        let haste = Within::new(MIN_TIMEOUT.min(longest), longest).draw_magnitude(stream);
         PlannedCall {
             think: callers.think.draw(stream),
             member: NodeId(stream.below(u64::from(cluster.member_nodes())) as u32),

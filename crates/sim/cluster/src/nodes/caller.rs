@@ -14,7 +14,7 @@ use quorate_member::calls::{CallError, CallResult};
 use serde_json::{Value as Json, json};
 
 use super::SharedState;
-use super::calls::{CallFrame, Invocation, Method, Outcome};
+use super::call_frames::{CallFrame, Invocation, Method, Outcome};
 use super::login::password;
 use super::message::{Io, Message};
 use crate::schedule::{Asks, CallerPlan, PlannedCall, Schedule};

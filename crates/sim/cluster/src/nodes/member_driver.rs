@@ -24,10 +24,9 @@ use quorate_wal::WalError;
 use serde_json::{Value, json};
 
 use super::backup_reader::BackupReader;
+use super::call_frames::{CallFrame, Outcome};
 use super::call_history::CallHistory;
-use super::calls::{
-    CALLS_TIMER, CallFrame, CallId, CallInput, CallTurn, Calls, CallsStep, Outcome,
-};
+use super::calls::{CALLS_TIMER, CallId, CallInput, CallTurn, Calls, CallsStep};
 use super::coverage_marks::Milestones;
 use super::member_disk::{MemberDisk, Waits, is_housekeeping, is_read_timer};
 use super::message::{Io, Message, mark_if};

@@ -10,7 +10,7 @@ use quorate_mvcc::WatchNews;
 use quorate_raft::{AppendOutcome, Body};
 use serde_json::{Value, json};
 
-use super::calls::CallFrame;
+use super::call_frames::CallFrame;
 use crate::schedule::MessageKind;
 
 /// A node's access to the world.

@@ -5,6 +5,7 @@
 
 mod alarm_recovery;
 mod backup_reader;
+pub(crate) mod call_frames;
 mod call_history;
 pub(crate) mod calls;
 mod client_session;

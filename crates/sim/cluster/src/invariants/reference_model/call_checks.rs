@@ -19,7 +19,8 @@ use super::response_checks::window;
 use super::state_comparison::expect;
 use super::{AsDocumented, Verdict};
 use crate::invariants::Change;
-use crate::nodes::calls::{BackupSummary, CallTurn, Method, Outcome};
+use crate::nodes::call_frames::{BackupSummary, Method, Outcome};
+use crate::nodes::calls::CallTurn;
 
 fn require(holds: bool, case: &str, turn: &CallTurn, what: impl FnOnce() -> String) -> Verdict {
     let method = turn.arrival.invocation.method.name();

@@ -4,14 +4,11 @@
 //! own, so faults come between any two, and the invariants judge its requests like any client's.
 
 mod accounts;
-mod frames;
 mod task;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-pub(crate) use frames::Method;
-pub(crate) use frames::{BackupSummary, CallFrame, Invocation, Outcome};
 use quorate_engine::{Nanos, NodeId, TimerId};
 use quorate_member::budgets::expected_answer_bytes;
 use quorate_member::calls::{CallError, CallResult, Readiness, Sender, SpaceWaiters};
@@ -23,6 +20,7 @@ use quorate_raft::LogIndex;
 
 use self::accounts::{Accounts, Decision};
 use self::task::{Need, Task};
+use super::call_frames::{CallFrame, Invocation, Method, Outcome};
 use super::message::{Io, Message};
 use crate::schedule::BudgetPlan;
 

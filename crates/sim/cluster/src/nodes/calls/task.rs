@@ -15,7 +15,7 @@ use quorate_member::calls::{self, CallResult, Cleanup, Driver, Header, Readiness
 use quorate_member::{BackupStart, Member, Request, Response, StreamResponse, Time};
 use quorate_mvcc::{HistoryReader, RangeRequest, WatchRequest};
 
-use super::frames::{BackupSummary, Invocation, Method, Outcome};
+use crate::nodes::call_frames::{BackupSummary, Invocation, Method, Outcome};
 
 type Visit = Box<dyn FnOnce(&mut Member, Option<&str>) -> Box<dyn Any + Send> + Send>;
 

@@ -32,7 +32,7 @@ use quorate_mvcc::{
 use quorate_oracle::symptom::Symptom;
 use serde_json::{Value as Json, json};
 
-use crate::nodes::calls::{CallFrame, Method};
+use crate::nodes::call_frames::{CallFrame, Method};
 use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, lease, to_watch, to_watch_response};

@@ -8,7 +8,7 @@ use quorate_member::Error;
 use quorate_member::calls::{CallError, CallResult, Header};
 
 use super::{ADVANCE, BACKOFF, LockerNode, TIMEOUT};
-use crate::nodes::calls::{CallFrame, Invocation, Method, Outcome};
+use crate::nodes::call_frames::{CallFrame, Invocation, Method, Outcome};
 use crate::nodes::message::{Io, Message};
 use crate::nodes::request_translation::header;
 use crate::nodes::{SharedState, world_time};

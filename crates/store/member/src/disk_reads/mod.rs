@@ -195,9 +195,10 @@ impl DiskReads {
     /// See [`Member::leftovers`](crate::Member::leftovers).
     pub(crate) fn leftovers(&self) -> impl Iterator<Item = (&'static str, usize)> {
         let counts = self.with(|all| {
-            // The scrubbers never rest, so only the readers of clients count.
+            // The scrubbers never rest, so only the readers of clients count. The results of a
+            // reader that is gone, such as a canceled watch, expire only after many upkeeps.
             let Deferred {
-                shelves,
+                shelves: _,
                 batches,
                 client_queue,
                 client_batches,
@@ -206,10 +207,6 @@ impl DiskReads {
                 now: _,
             } = all;
             [
-                (
-                    "results of reads for clients",
-                    shelves.keys().filter(|it| it.is_of_clients()).count(),
-                ),
                 ("reads for clients", batches.keys().filter(|it| it.is_of_clients()).count()),
                 ("queued reads for clients", client_queue.len()),
                 ("threads that read for clients", *client_batches),

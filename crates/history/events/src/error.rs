@@ -68,7 +68,9 @@ pub enum Problem {
         message: String,
     },
     /// The bytes are not UTF-8, as JSON must be.
-    #[error("the line is not UTF-8 text: write other bytes as {{\"b64\":\"…\"}}")]
+    #[error(
+        "the line is not UTF-8 text: save the file as UTF-8, and write bytes that are no text as {{\"b64\":\"…\"}}"
+    )]
     NotUtf8,
     /// The file ends within a line.
     #[error("the file ends in the middle of this line: copy it again, or remove the line")]

@@ -194,8 +194,8 @@ impl History {
             _ if format == FileFormat::JepsenLog => jepsen_log::as_text(&bytes),
             Ok(text) => text.into(),
             Err(error) => {
-                let error = ImportError::new(error.valid_up_to(), "this is not UTF-8 text");
-                return Err(error.locate(&bytes));
+                let problem = "this is not UTF-8 text: save the file as UTF-8";
+                return Err(ImportError::new(error.valid_up_to(), problem).locate(&bytes));
             }
         };
         let text = &*text;

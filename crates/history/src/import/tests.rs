@@ -546,7 +546,8 @@ fn an_unknown_format_is_refused_with_the_known_ones() {
     );
     expect_refusals(Some(FileFormat::EtcdReport), &[("{}", part)]);
     let error = History::read_any(&b"{:process 0 :f\xff"[..], None, "a file").expect_err("no text");
-    assert_eq!(error.to_string(), "line 1, column 15: this is not UTF-8 text");
+    let expected = "line 1, column 15: this is not UTF-8 text: save the file as UTF-8";
+    assert_eq!(error.to_string(), expected);
 }
 
 #[test]

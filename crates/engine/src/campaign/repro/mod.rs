@@ -155,6 +155,12 @@ pub enum ReproError {
 impl ReproError {
     fn to_user_error(&self) -> quorate_base::Error {
         match self {
+            // The refusal of an encoding has its own remedy.
+            ReproError::Unreadable { file, source }
+                if source.kind() == io::ErrorKind::InvalidData =>
+            {
+                quorate_base::Error::unreadable(Path::new(file), source)
+            }
             ReproError::Unreadable { file, source } => quorate_base::Error::with_remedy(
                 format!("{file}: the repro file cannot be read: {source}"),
                 "check the path and its permissions",
@@ -307,5 +313,18 @@ impl From<ReproError> for quorate_base::Error {
             }
             other => other.to_user_error(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_in_another_encoding_gets_no_advice_about_its_path() {
+        let source = quorate_base::encoding::decode(b"# caf\xe9").expect_err("it is Windows-1252");
+        let error = ReproError::Unreadable { file: "repro.toml".into(), source };
+        let expected = "cannot read repro.toml: line 1 is not valid UTF-8; save it as UTF-8";
+        assert_eq!(error.to_string(), expected);
     }
 }

@@ -15,7 +15,9 @@ use quorate_engine::{NodeId, ScheduledFault, Seed};
 
 use crate::chronicle::{self, Happening};
 use crate::nodes::NodeKind;
-use crate::schedule::{self, Aim, ClusterPlan, Intervention, LimitsPlan, Schedule, SnapshotPlan};
+use crate::schedule::{
+    self, Aim, ClusterPlan, Intervention, LimitsPlan, Rollback, Schedule, SnapshotPlan, Upgrade,
+};
 use crate::sent_requests::SentRequests;
 use crate::{run, shrink};
 
@@ -122,9 +124,16 @@ pub(crate) fn describe(schedule: &Schedule, interventions: &[Intervention]) -> V
         let absent = Vec::from_iter(schedule.phases.absent.iter().map(ToString::to_string));
         first += &format!(", at first without {}", absent.join(" and "));
     }
+    let met_at = schedule.aftermath.aim.as_ref().filter(|_| interventions.is_empty());
+    let met_at = met_at.and_then(|_| run::meeting_of_aim(&Arc::new(schedule.clone())));
+    let is_after_aim =
+        |fault: &ScheduledFault| met_at.as_ref().is_some_and(|(_, at)| fault.at > *at);
     let mut lines = vec![first];
-    lines.extend(schedule.faults.iter().map(|fault| schedule.describe_fault(fault)));
+    let faults = schedule.faults.iter().filter(|fault| !is_after_aim(fault));
+    lines.extend(faults.map(|fault| schedule.describe_fault(fault)));
+    lines.extend(schedule.upgrades.iter().map(Upgrade::describe));
     lines.extend(schedule.aftermath.aim.as_ref().map(Aim::describe));
+    lines.extend(schedule.aftermath.rollback.as_ref().map(Rollback::describe));
     let sent = SentRequests::of(schedule, interventions);
     lines.extend(schedule.operator.operations.iter().map(|change| sent.of_operator(change)));
     let mut operations = sent.of_clients();

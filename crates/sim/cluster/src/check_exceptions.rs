@@ -25,6 +25,9 @@ exceptions! {
     /// Liveness: damage has hit a quorum. The intact entries make no log that reaches what it may
     /// have lost, or no disk has a record that a store lacks.
     BeyondRepair,
+    /// StopsForItsDisk: a member without peers has no copy of a damaged record. It must take no
+    /// further write, which the restoring of a backup would lose.
+    StopsAsSoleMember,
     /// RepairsAlone: neither a checksum nor the log can restore the bytes
     /// (`docs/operating/recovery.md`).
     BeyondRepairAlone,
@@ -82,6 +85,9 @@ exceptions! {
 
     /// Fault model: this run spares a quorum of disks, so that it has to recover whatever happens.
     DamageLeftOut,
+    /// SurvivesRollback: no member is rolled back in a group that is joint, has one voter or a damaged
+    /// disk, or whose leader does not know yet what is committed.
+    RollbackLeftOut,
     /// CorruptionNoticed: no store is altered while a disk is damaged, since a repair may replace it.
     AlterationLeftOut,
     /// Liveness: the operator skips a change that makes no sense any more, and records why.
@@ -112,8 +118,8 @@ exceptions! {
     /// Liveness: a half-connected leader keeps its quorum, and the members that it does not reach
     /// serve nobody. They would have to pass their messages through the others.
     LeaderOutOfReach,
-    /// StopsForItsDisk: a member may halt on damage to its store, so that its next start skips the
-    /// file.
+    /// StopsForItsDisk: a member may halt on damage to both files of a segment, or to a snapshot that
+    /// it loads, so that its next start skips them.
     StopsForDamage,
     /// BoundedSteps: the step has work that the store does not divide.
     IndivisibleWork,

@@ -93,6 +93,8 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
         }
         // Until the log is durable, any of its newest batches may end up as the last.
         FileKind::Log | FileKind::LogEnd | FileKind::LogSeal if !log_is_durable(disk) => Vec::new(),
+        // A log of 0.6.0 may forget a vote with its end, until a start has given it a witness.
+        FileKind::LogEnd | FileKind::LogSeal if disk.len(&witness_file()).is_err() => Vec::new(),
         FileKind::Log => {
             let mut segments = log_segments(disk);
             let Some(newest) = segments.pop() else { return Vec::new() };
@@ -119,10 +121,14 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     parts.into_iter().filter(|part| !part.bytes.is_empty()).collect()
 }
 
+pub fn witness_file() -> DiskPath {
+    directory(FileKind::Log).join(quorate_wal::WITNESS_FILE)
+}
+
 /// The copies in the log's witness that may rot: both while they are intact, and then the damaged
 /// one. Without both, a log that loses its end may forget a vote.
 pub fn witness_copies(disk: &MemDisk) -> Vec<Exposed> {
-    let file = directory(FileKind::Log).join(quorate_wal::WITNESS_FILE);
+    let file = witness_file();
     let end = disk.durable_end(&file);
     if !log_is_durable(disk) || end <= SECTOR_BYTES {
         return Vec::new();

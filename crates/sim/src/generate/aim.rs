@@ -11,6 +11,8 @@ const AFTER_PERCENT: Within<u32> = Within::new(10, 60);
 /// A transfer of a snapshot brings about so many new pairs, one right after the other.
 const MAX_SKIPS: u64 = 5;
 const ROTTEN_PLACES: Within<u32> = Within::new(1, 16);
+/// A member scrubs a part of its store five times a second.
+const MAX_CUT_OFF: Nanos = Nanos::from_secs(1);
 const RECORD_AGE: Within<u32> = Within::new(1, 64);
 
 pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<Aim> {
@@ -27,6 +29,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<Aim> 
         keeper: NodeId(stream.below(schedule.cluster.member_nodes().into()) as u32),
         age: RECORD_AGE.draw_magnitude(stream) - 1,
     };
+    let cut_off = stream.between(Nanos::ZERO, MAX_CUT_OFF);
     is_aimed.then(|| Aim {
         at_leader,
         states: odds.states.clone(),
@@ -34,6 +37,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<Aim> 
         // Named states may come only once.
         skips: if odds.states.is_empty() { skips } else { 0 },
         rot: if rots { places } else { 0 },
+        cut_off: if rots || leaves_last_copy { cut_off } else { Nanos::ZERO },
         last_copy: leaves_last_copy.then_some(last_copy),
     })
 }

@@ -25,6 +25,8 @@ const KEPT_REVISIONS: (u64, u64) = (5, 60);
 /// The shares of plain reads that become requests of any kind: one is drawn for each run. Those
 /// requests fill the log, which must stay idle in other runs.
 const ANY_REQUEST_SHARES: [u32; 3] = [0, 150_000, 400_000];
+/// The share of the kinds of requests that a narrow run has.
+const NARROW_KINDS_SHARE: u32 = 300_000;
 /// The length of an aimed client's plan, and its pauses.
 const AIMED_OPERATIONS: usize = 90;
 const AIMED_THINK: Within<Nanos> = Within::new(Nanos::from_micros(500), Nanos::from_millis(60));
@@ -57,7 +59,7 @@ pub(super) fn aimed(
         ActionKind::Anything => (kind, u64::from(weight > 0) * ANYTHING_WEIGHT),
         _ => (kind, u64::from(weight > 0 || kind == ActionKind::Get)),
     };
-    let weights = Vec::from_iter(spec.workload.weights.all().into_iter().map(weight));
+    let weights = Vec::from_iter(weights_of_run(spec, draw).into_iter().map(weight));
     let stream = &mut draw.stream("aimed", u64::from(client), 0);
     let operation = |position| {
         let value = Value { number: value(client, position), zeros: zeros(stream) };
@@ -87,7 +89,10 @@ pub(super) fn aimed(
 
 /// Turns some reads into any request from any user, in scenarios that use `anything`.
 pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPlan]) {
-    if spec.workload.weights.anything == 0 {
+    let is_used = |(kind, weight, _): &(ActionKind, u32, bool)| {
+        matches!(kind, ActionKind::Anything) && *weight > 0
+    };
+    if !weights_of_run(spec, draw).iter().any(is_used) {
         return;
     }
     let has_users = clients.iter().any(|client| client.user.is_some());
@@ -106,6 +111,24 @@ pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPla
     }
 }
 
+/// The scenario's weights. A narrow run has only plain puts and a few other kinds, since one kind of
+/// request may hide what another does.
+fn weights_of_run(spec: &Spec, draw: Draw) -> Vec<(ActionKind, u32, bool)> {
+    let mut weights = Vec::from_iter(spec.workload.weights.all());
+    let mut stream = draw.stream("narrow", 0, 0);
+    if stream.chance(spec.workload.narrow.0) {
+        for (kind, weight, _) in &mut weights {
+            let is_kept = stream.chance(NARROW_KINDS_SHARE);
+            *weight = if matches!(kind, ActionKind::Put) {
+                (*weight).max(1)
+            } else {
+                *weight * u32::from(is_kept)
+            };
+        }
+    }
+    weights
+}
+
 fn plan(spec: &Spec, draw: Draw, churn: &Churn, client: u32, keys: u32) -> ClientPlan {
     let workload = &spec.workload;
     let mut habits = draw.stream("habits", u64::from(client), 0);
@@ -115,7 +138,7 @@ fn plan(spec: &Spec, draw: Draw, churn: &Churn, client: u32, keys: u32) -> Clien
     let weight = |(kind, weight, reads)| {
         (kind, u64::from(weight) * if is_reader && reads { READERS_WEIGHT } else { 1 })
     };
-    let weights = Vec::from_iter(workload.weights.all().into_iter().map(weight));
+    let weights = Vec::from_iter(weights_of_run(spec, draw).into_iter().map(weight));
     let mut stream = draw.stream("operations", u64::from(client), 0);
     let mut padding = draw.stream("padding", u64::from(client), 0);
     let busy_until = spec.phases.fault_time + workload.tail;

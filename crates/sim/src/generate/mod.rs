@@ -8,6 +8,7 @@
 
 mod aim;
 mod holds;
+mod old_files;
 mod random_cluster_settings;
 mod run_length;
 mod unusual_keys_and_leases;
@@ -93,6 +94,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         disk_delays: DiskDelays::default(),
         steps: None,
         aftermath: Aftermath::default(),
+        upgrades: Vec::new(),
         tunings: Vec::new(),
         clocks: (0..nodes).map(|member| clock(nemesis.machine(NodeId(member)))).collect(),
         clients: kv::draw(spec, draw, &churn, clients),
@@ -122,6 +124,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     schedule.phases.at_rest = at_rest::draw(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
     schedule.aftermath.aim = aim::draw(spec, draw, &schedule);
+    old_files::draw(spec, draw, &mut schedule);
     variations::draw(spec, draw, &mut schedule);
     extend_budget_for_catch_up::allow_for(&mut schedule);
     schedule

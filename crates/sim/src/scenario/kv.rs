@@ -33,6 +33,10 @@ table! {
         ///
         /// Default: `"25%"`.
         readers: Ppm = Ppm(250_000) => "single",
+        /// The share of runs that have only `put` and about a third of the other kinds in `weights`.
+        ///
+        /// Default: `"0%"`.
+        narrow: Ppm = Ppm(0) => "single",
         /// How often each kind of operation is chosen, relative to the others. 0 turns a kind off.
         weights: Weights = Weights::default(),
     }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use crate::engine::Nanos;
-use crate::engine::quantity::{Choices, Within};
+use crate::engine::quantity::{Choices, Ppm, Within, single};
 use crate::schedule::syntax::named_enum;
 
 named_enum! {
@@ -55,6 +55,15 @@ pub(crate) struct MembershipSpec {
     /// Default: `"0s..400ms"`.
     #[serde(default = "short_gap")]
     pub(crate) gap: Within<Nanos>,
+    /// The share of the projects `shrink` that may leave fewer than three voters. The others add one
+    /// instead.
+    /// Default: `"10%"`.
+    #[serde(default = "seldom", deserialize_with = "single")]
+    pub(crate) below_three: Ppm,
+}
+
+fn seldom() -> Ppm {
+    Ppm(100_000)
 }
 
 fn all_projects() -> Choices<Reconfiguration> {

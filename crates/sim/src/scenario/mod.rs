@@ -43,10 +43,10 @@ macro_rules! with_texts {
 
 /// The scenarios that come with the program, each with its file's text. The drills catch most
 /// mistakes soonest, so they come first.
-const SHIPPED: [(&str, &str); 22] = with_texts! {
+const SHIPPED: [(&str, &str); 23] = with_texts! {
     "components" "smoke" "partition-leader" "crash-loop" "clock-skew" "power-loss" "alone" "quota"
     "disk-faults" "fetched" "holes" "membership-churn" "lease-reads" "auth" "watches" "dense" "dense-copies"
-    "dense-groups" "dense-repairs" "endings" "large" "swarm"
+    "dense-groups" "dense-repairs" "endings" "last-copies" "large" "swarm"
 };
 
 /// The shipped scenario without a file: the full-length runs of those that have `[short]`.
@@ -54,7 +54,7 @@ const LONG: &str = "long";
 const ABOUT_LONG: &str = "The other scenarios at their full length, for bugs that take time to \
     build up.";
 /// A long run takes as much time as several short ones, and seldom finds more.
-const MAX_WEIGHT_OF_LONG: NonZeroU32 = NonZeroU32::new(8).expect("it is not zero");
+const MAX_WEIGHT_OF_LONG: NonZeroU32 = NonZeroU32::new(2).expect("it is not zero");
 
 /// A validated scenario: every schedule drawn from it can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]

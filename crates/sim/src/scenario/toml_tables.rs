@@ -12,7 +12,9 @@ use super::leases::HoldersSpec;
 use super::locks::LockersSpec;
 use super::membership::{FalseAlarmsSpec, MembershipSpec, TransfersSpec};
 use super::table_macro::{ms, table};
-use super::variations::{AimSpec, DelaysSpec, HungDiskSpec, StepsSpec, TuningSpec};
+use super::variations::{
+    AimSpec, DelaysSpec, HungDiskSpec, RollbackSpec, StepsSpec, TuningSpec, UpgradesSpec,
+};
 use super::watches::WatchersSpec;
 use crate::engine::nemesis::{
     ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
@@ -117,6 +119,11 @@ pub(crate) struct Spec {
     /// pair of states. Its disk then hangs in the runs of `hung_disk.share`. In the other runs of
     /// `phases.absent`, it stays down or half connected.
     pub(crate) aim: Option<AimSpec>,
+    /// Ends some runs with followers that [start from old copies](../internals/simulator.md#old-files)
+    /// of their disks, or from empty ones. No committed entry may be lost.
+    pub(crate) rollback: Option<RollbackSpec>,
+    /// Lets members restart from [files as an earlier release left them](../internals/simulator.md#old-files).
+    pub(crate) upgrades: Option<UpgradesSpec>,
     /// Makes some faults wait for a trigger point, and injects them into the member that reaches
     /// it. Use it to hit windows that are too short for random timing.
     pub(crate) triggers: Option<TriggersSpec>,
@@ -174,6 +181,9 @@ const MARKS: &[&str] = &[
     "refused-as-not-caught-up",
     "starting-member-called",
     "status-served",
+    "started-from-earlier-release",
+    "started-from-empty-disk",
+    "started-from-old-copy",
     "came-to-rest",
     "came-to-rest-again",
     "configuration-rolled-back",

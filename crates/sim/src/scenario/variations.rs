@@ -3,7 +3,7 @@
 use super::table_macro::table;
 use crate::engine::Nanos;
 use crate::engine::quantity::{Choices, Ppm, Within, single};
-use crate::schedule::{DiskPart, Pace};
+use crate::schedule::{DiskPart, Pace, Release};
 
 table! {
     /// `[steps]`
@@ -125,5 +125,41 @@ table! {
         ///
         /// Default: `"0%"`.
         last_copy: Ppm = Ppm(0) => "single",
+    }
+}
+
+table! {
+    /// `[rollback]`
+    RollbackSpec {
+        /// The share of runs that end with a rollback.
+        ///
+        /// Default: `"25%"`.
+        share: Ppm = Ppm(250_000) => "single",
+        /// The share of those in which the disks are empty. In the others they are old copies.
+        ///
+        /// Default: `"25%"`.
+        empty: Ppm = Ppm(250_000) => "single",
+        /// How many followers are rolled back, if there are so many.
+        ///
+        /// Default: `"1..2"`.
+        victims: Within<u32> = Within::new(1, 2),
+        /// How many others have missed the last writes, as far as a quorum remained.
+        ///
+        /// Default: `"0..3"`.
+        laggards: Within<u32> = Within::new(0, 3),
+    }
+}
+
+table! {
+    /// `[upgrades]`
+    UpgradesSpec {
+        /// The share of members that find the files of an earlier release at one of their restarts.
+        ///
+        /// Default: `"25%"`.
+        share: Ppm = Ppm(250_000) => "single",
+        /// The release.
+        ///
+        /// Default: `["0.6.0", "0.7.0"]`.
+        from: Choices<Release> = Choices::new(vec![Release::V0_6, Release::V0_7]),
     }
 }

@@ -42,7 +42,7 @@ impl<S: System> World<S> {
     #[doc(hidden)]
     pub fn swap_disk(&mut self, node: NodeId, contents: MemDisk) {
         assert!(!self.state.processes[node.index()].running, "{node} is using its disk");
-        self.damage(node, |disk| *disk.contents_mut() = contents);
+        *self.state.disk(node).contents_mut() = contents;
     }
 
     /// Lets a node's disk complete no batch until it is [resumed](World::resume_disk). Reads go on.

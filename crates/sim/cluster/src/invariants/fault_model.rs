@@ -73,6 +73,11 @@ impl ShadowCluster {
         !self.exceptions.allow(Exception::DamageLeftOut, is_left_out)
     }
 
+    /// Whether a member has no peer. One counts until the member knows that its removal is committed.
+    pub(crate) fn is_alone(&self, member: usize) -> bool {
+        self.possible_groups(&self.members[member]).all(|group| group.is_only(member))
+    }
+
     pub(crate) fn has_damaged_a_quorum(&self) -> bool {
         self.quorum_damage.get() == QuorumDamage::Done
     }

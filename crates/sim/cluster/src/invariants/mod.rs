@@ -107,7 +107,7 @@ macro_rules! invariants {
 // The first violation names the failure, so the general `follows_specification` and `follows_proof`
 // come after the special ones.
 invariants! { |schedule, members|
-    halts_only_on_disk_fault => halts_only_on_disk_fault::check;
+    halts_only_on_disk_fault => halts_only_on_disk_fault::StopsForItsDisk;
     message_term_is_durable => message_term_is_durable::check;
     election_safety, leader_append_only, log_matching, leader_completeness, state_machine_safety,
         committed_append_only, monotonic_term_and_vote, monotonic_log, commit_current_term
@@ -147,7 +147,8 @@ invariants! { |schedule, members|
     log_goes_first => log_goes_first::LogGoesFirst;
     steps_do_not_wait => steps_do_not_wait::StepsDoNotWait;
     time_bounds => time_bounds::TimeBounds;
-    refuses_lost_disk => refuses_lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
+    refuses_lost_disk, survives_rollback
+        => refuses_lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
 }
 
 /// The invariants that are the first to break if a read lease lasts too long.

@@ -33,6 +33,12 @@ pub(super) fn run_until(world: &mut World<Cluster>, until: WorldTime) -> Result<
         world.run_until(at)?;
         favour(world, node)?;
     }
+    let due = |ending: &mut AimedEnding| ending.reconnect_at.take_if(|at| *at <= until);
+    if let Some(at) = world.system_mut().ending.as_mut().and_then(due) {
+        world.run_until(at)?;
+        world.restore_links();
+        world.system_mut().record_fault(at, json!({ "kind": "heal" }));
+    }
     world.run_until(until)
 }
 
@@ -59,8 +65,13 @@ fn meets(watch: &mut AimWatch, world: &World<Cluster>, node: NodeId) -> bool {
     let states = view.as_ref().map_or(0, |_| states_of(world, node));
     watch.is_met(node, states, world.now().since(WorldTime::ZERO), || {
         // A spare is in many states that matter to nobody.
-        let belongs = view.is_some_and(|view| view.configuration.contains(view.id));
-        belongs && (!takes_a_member_out(&system.schedule) || !is_needed(world, node))
+        let Some(view) = view.filter(|view| view.configuration.contains(view.id)) else {
+            return false;
+        };
+        // So small a group can never do without a member, but its disks may rot all the same.
+        let is_tiny = view.configuration.voters.len() <= 2;
+        let rots = system.schedule.aftermath.aim.as_ref().is_some_and(Aim::damages_disks);
+        is_tiny && rots || !takes_a_member_out(&system.schedule) || !is_needed(world, node)
     })
 }
 
@@ -89,11 +100,20 @@ fn begin(world: &mut World<Cluster>, node: NodeId) -> Result<(), Stopped> {
     let now = world.now();
     world.mark("aim-met");
     world.system_mut().record_fault(now, json!({ "kind": "aim", "node": node, "states": states }));
-    world.system_mut().ending = Some(AimedEnding { states, ..AimedEnding::default() });
+    let outsiders = Outsiders::default();
+    world.system_mut().ending = Some(AimedEnding {
+        states,
+        at: now,
+        hung: None,
+        outsiders,
+        election_at: None,
+        reconnect_at: None,
+    });
     damage(world, aim, node)?;
     // The others may have been damaged just now.
     if !takes_a_member_out(&schedule) || is_needed(world, node) {
         liveness::heal(world, &[]);
+        cut_off(world, node, aim.cut_off);
     } else if let Some(plan) = schedule.aftermath.hung_disk {
         liveness::heal(world, &[]);
         hung_disk::hang(world, node, plan.part);
@@ -112,6 +132,21 @@ fn begin(world: &mut World<Cluster>, node: NodeId) -> Result<(), Stopped> {
         ending(world).outsiders = outsiders;
     }
     Ok(())
+}
+
+/// Cuts a member's links to all others, at most until recovery is due.
+fn cut_off(world: &mut World<Cluster>, node: NodeId, lasts: Nanos) {
+    if lasts == Nanos::ZERO {
+        return;
+    }
+    let (schedule, now) = (world.system().schedule.clone(), world.now());
+    for other in (0..schedule.cluster.member_nodes()).map(NodeId).filter(|other| *other != node) {
+        world.cut_link(node, other);
+        world.cut_link(other, node);
+    }
+    world.system_mut().record_fault(now, json!({ "kind": "cut_off", "node": node }));
+    ending(world).reconnect_at =
+        Some(now.saturating_add(lasts).min(WorldTime::ZERO + schedule.phases.heal_at));
 }
 
 fn ending(world: &mut World<Cluster>) -> &mut AimedEnding {

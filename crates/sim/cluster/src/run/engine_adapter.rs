@@ -15,13 +15,14 @@ use quorate_oracle::consensus::Breach;
 use quorate_oracle::disk_layout::{directory, exposed, followed_batches, witness_copies};
 use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::aim_watch::AimWatch;
 use super::lasting_faults::AimedEnding;
+use super::old_copies::{DiskCopy, Forgetting};
 use super::state_at_step::RewindRequest;
 use super::steering::Steering;
-use super::{Stopped, altered_entries};
+use super::{Stopped, altered_entries, earlier_releases};
 use crate::check_exceptions::Exception;
 use crate::invariants::{ClusterEvent, Invariants, Observation, ShadowCluster};
 use crate::nodes::calls::CALLS_TIMER;
@@ -34,7 +35,7 @@ use crate::nodes::{
     to_node, to_raft_id,
 };
 use crate::run_phase::Phase;
-use crate::schedule::{DiskPart, Intervention, MessageKind, PlannedChange, Schedule};
+use crate::schedule::{DiskPart, Intervention, MessageKind, PlannedChange, Schedule, Upgrade};
 
 /// The client id under which the history lists automatic compactions.
 pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
@@ -79,6 +80,12 @@ pub(crate) struct Cluster {
     pub(super) favoured: Option<(NodeId, WorldTime)>,
     /// The only bytes that rot may hit, while a record is damaged.
     pub(super) aimed_bytes: Option<Exposed>,
+    /// The copies of disks that the schedule's rollback may use.
+    pub(super) copies: BTreeMap<NodeId, DiskCopy>,
+    /// Once it has happened, this takes the place of the invariants.
+    pub(super) forgetting: Option<Forgetting>,
+    /// The starts from an earlier release's files that are still to come.
+    upgrades: Vec<Upgrade>,
     /// The request for the members' state after a step, if the run is repeated for that.
     pub(super) rewound: Option<RewindRequest>,
     /// The member whose entries are altered, in [`Phase::Corruption`].
@@ -132,6 +139,9 @@ impl Cluster {
             ending: None,
             favoured: None,
             aimed_bytes: None,
+            copies: BTreeMap::new(),
+            forgetting: None,
+            upgrades: schedule.upgrades.clone(),
             rewound: None,
             altered: None,
             history: None,
@@ -234,6 +244,33 @@ impl Cluster {
         }
     }
 
+    /// Gives a member that starts the files of an earlier release, if that is due.
+    fn upgrade(&mut self, io: &mut Io<'_, Message>) {
+        let (node, now) = (io.node(), WorldTime::from_nanos(io.recorded_at().0));
+        let is_due = |it: &Upgrade| it.node == node && WorldTime::ZERO + it.after <= now;
+        if let Some(at) = self.upgrades.iter().position(is_due)
+            && self.shadow().members[node.index()].damage.is_none()
+            && earlier_releases::convert(io.disk(), self.upgrades[at].from)
+        {
+            let release = self.upgrades.remove(at).from;
+            io.mark("started-from-earlier-release");
+            self.record_fault(now, json!({ "kind": "upgrade", "node": node, "from": release }));
+        }
+    }
+
+    /// Copies a member's disk at its first step from the time that the schedule's rollback names.
+    fn copy_disk(&mut self, step: &Step, view: &View<'_, Cluster>) {
+        if let Some(plan) = self.schedule.aftermath.rollback
+            && step.time >= WorldTime::ZERO + plan.copied_at
+            && self.shared.phase == Phase::Faults
+            && !self.copies.contains_key(&step.node)
+            && let Some(disk) = view.disk(step.node)
+        {
+            let copy = DiskCopy::of(self.shadow(), step.node, disk);
+            self.copies.extend(copy.map(|copy| (step.node, copy)));
+        }
+    }
+
     /// Aims the clients at a member while one of its states is held open.
     fn aim(&mut self, member: &MemberNode, io: &mut Io<'_, Message>) {
         let (node, now) = (io.node(), WorldTime::from_nanos(io.recorded_at().0));
@@ -290,6 +327,18 @@ impl Cluster {
         }
     }
 
+    fn is_lost_after_rollback(
+        &mut self,
+        from: NodeId,
+        message: &Message,
+        io: &Io<'_, Message>,
+    ) -> bool {
+        let (Some(forgetting), Message::Peer(message)) = (&mut self.forgetting, message) else {
+            return false;
+        };
+        !forgetting.admits(from, io.node(), message, WorldTime::from_nanos(io.recorded_at().0))
+    }
+
     /// Whether a member admits a peer's connection, as a server would enforce it.
     fn admits(&self, member: &Member, peer: NodeId) -> bool {
         match member.admission().of(to_raft_id(peer)) {
@@ -321,6 +370,7 @@ impl System for Cluster {
     type Violation = Breach;
 
     fn boot(&mut self, io: &mut Io<'_, Message>) -> Result<ClusterNode, NoStart> {
+        self.upgrade(io);
         let (node, schedule) = (io.node(), &self.plan);
         Ok(match self.nodes[node.index()] {
             NodeKind::Member => {
@@ -374,7 +424,9 @@ impl System for Cluster {
                 let hung = self.hung.filter(|(node, _)| *node == io.node());
                 member.disk.set_hung(hung.map(|(_, part)| part), io);
                 if let Input::Message { from, message } = &input {
-                    if !self.reaches(&member.member, *from, message) {
+                    if !self.reaches(&member.member, *from, message)
+                        || self.is_lost_after_rollback(*from, message, io)
+                    {
                         return member.activity.clear();
                     }
                 } else if let Input::Timer(timer) = input
@@ -448,6 +500,10 @@ impl System for Cluster {
         if self.shared.phase == Phase::Corruption {
             return Ok(());
         }
+        if let Some(forgetting) = &mut self.forgetting {
+            let member = view.node(step.node).and_then(ClusterNode::as_member);
+            return forgetting.observe(step, member, self.refusals.get(&step.node));
+        }
         let history = self.shared.recorder.events();
         let seen = Observation { step, cluster: view, history };
         // A refusal is judged by the disk that caused it. A later fault may undo the damage.
@@ -456,7 +512,9 @@ impl System for Cluster {
         {
             self.invariants.on(ClusterEvent::Refused(reason), seen)?;
         }
-        self.invariants.observe(seen)
+        self.invariants.observe(seen)?;
+        self.copy_disk(step, view);
+        Ok(())
     }
 
     fn directory(&self, node: NodeId, files: FileKind) -> Option<DiskPath> {

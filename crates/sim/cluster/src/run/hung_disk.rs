@@ -2,7 +2,8 @@
 //! when the others have served every kind of request. Until then the member counts as absent.
 
 use quorate_engine::{Nanos, NodeId, World};
-use quorate_raft::LogIndex;
+use quorate_oracle::symptom::Symptom;
+use quorate_raft::{LogIndex, Term};
 use serde_json::json;
 
 use super::PhaseResult;
@@ -16,6 +17,10 @@ use crate::schedule::{DiskPart, Schedule};
 
 /// The election timeouts for which a leader may make no progress, by `docs/guarantees.md`.
 const MAX_STANDSTILL_TIMEOUTS: u64 = 8;
+/// How often a leader is looked at in so much time.
+const POLLS_PER_PERIOD: u64 = 32;
+/// A leader that stands still in a quarter of each of so many periods has used that time up.
+const MAX_SLOW_PERIODS: u64 = 4;
 
 /// Lets the schedule's disk hang, if the others can do without its member.
 pub(super) fn hang_as_planned(world: &mut World<Cluster>, schedule: &Schedule) -> Option<NodeId> {
@@ -49,8 +54,9 @@ pub(super) fn outlast(world: &mut World<Cluster>, node: NodeId, deadline: Deadli
     let mut missing = wait_for_service(world, deadline)?;
     if missing.is_none() && schedule.aftermath.aim.is_some() {
         // A leader may get stuck only after it has served the probers, or by their writes.
-        world
-            .run_until(world.now() + schedule.cluster.election_timeout * MAX_STANDSTILL_TIMEOUTS)?;
+        missing = wait_for_handover(world, node)?;
+    }
+    if missing.is_none() && schedule.aftermath.aim.is_some() {
         world.system_mut().enter(Phase::Recovery);
         let deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
         missing = wait_for_service(world, deadline)?;
@@ -71,7 +77,42 @@ pub(super) fn outlast(world: &mut World<Cluster>, node: NodeId, deadline: Deadli
     Ok(None)
 }
 
-fn wait_for_service(world: &mut World<Cluster>, deadline: Deadline) -> PhaseResult {
+/// Runs for as long as a leader may make no progress, and goes on while the member leads and often
+/// stands still. Probers are served in the end even by a leader that only limps along.
+fn wait_for_handover(world: &mut World<Cluster>, node: NodeId) -> PhaseResult {
+    let period = world.system().schedule.cluster.election_timeout * MAX_STANDSTILL_TIMEOUTS;
+    let term = |world: &World<Cluster>| {
+        leader(world).map(|it| it.view()).filter(|it| to_node(it.id) == node).map(|it| it.term)
+    };
+    let first = term(world);
+    for _ in 0..MAX_SLOW_PERIODS {
+        let mut standstills = 0;
+        for _ in 0..POLLS_PER_PERIOD {
+            let before = awaited_entry(world);
+            world
+                .run_until(world.now() + Nanos::from_nanos(period.as_nanos() / POLLS_PER_PERIOD))?;
+            standstills += u64::from(before.is_some() && before == awaited_entry(world));
+        }
+        if first.is_none()
+            || term(world) != first
+            || standstills * MAX_SLOW_PERIODS < POLLS_PER_PERIOD
+        {
+            return Ok(None);
+        }
+    }
+    let text =
+        format!("it leads on, although its committed entries have waited for {period} in all");
+    Ok(Some(Symptom::new("limping-leader", text)))
+}
+
+/// The committed entry that the leader has yet to begin with.
+fn awaited_entry(world: &World<Cluster>) -> Option<(Term, LogIndex)> {
+    let leader = leader(world).filter(|it| !it.store().is_in_long_write())?;
+    let (view, next) = (leader.view(), leader.applied().next());
+    (next <= view.commit.min(view.durable_index)).then_some((view.term, next))
+}
+
+pub(super) fn wait_for_service(world: &mut World<Cluster>, deadline: Deadline) -> PhaseResult {
     let mut slow = SlowClients::default();
     deadline.wait(world, |world, deadline| {
         slow.wait_for_hash(world, deadline);

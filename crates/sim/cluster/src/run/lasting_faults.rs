@@ -3,14 +3,17 @@
 use quorate_engine::{NodeId, WorldTime};
 
 /// What has begun at the aim.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct AimedEnding {
     /// The states that the member was in.
     pub(super) states: Vec<String>,
+    pub(super) at: WorldTime,
     pub(super) hung: Option<NodeId>,
     pub(super) outsiders: Outsiders,
     /// When the member whose disk hangs gets its chance to lead.
     pub(super) election_at: Option<WorldTime>,
+    /// When the member that is cut off for a while is connected again.
+    pub(super) reconnect_at: Option<WorldTime>,
 }
 
 impl AimedEnding {

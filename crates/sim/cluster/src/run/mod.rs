@@ -11,6 +11,7 @@ mod committed_log_as_watch;
 mod corruption_phase;
 mod deadline;
 mod deadline_extensions;
+mod earlier_releases;
 mod engine_adapter;
 mod history_annotations;
 mod hung_disk;
@@ -20,9 +21,11 @@ mod last_copy;
 mod lasting_faults;
 mod liveness;
 mod member_progress;
+mod old_copies;
 mod outsiders;
 mod quiet_phases;
 mod removed_members;
+mod rollback;
 mod rot_repair;
 mod state_at_step;
 mod steering;
@@ -169,6 +172,10 @@ fn run_phases(world: &mut World<Cluster>) -> Option<Failure> {
             return Ok(Some(liveness_failure(world.now().since(healed), missing)));
         }
         Cluster::check(world, invariants::ClusterEvent::End)?;
+        if let Some(plan) = schedule.aftermath.rollback {
+            let missing = rollback::run(world, plan)?;
+            return Ok(missing.map(|it| liveness_failure(world.now().since(healed), it)));
+        }
         let invariant = invariants::store::corruption_alarm::NAME;
         let unnoticed = corruption_phase::run(world, schedule)?;
         Ok(unnoticed.map(|symptom| from_breach(Breach { invariant, symptom: symptom.into() })))
@@ -208,13 +215,13 @@ pub(crate) fn run_prefix(
     Ok(outcome)
 }
 
-/// The states of the member that meets the schedule's aim, if one does.
-pub(crate) fn states_at_aim(schedule: &Arc<Schedule>) -> Option<Vec<String>> {
+/// The states of the member that meets the schedule's aim, if one does, and when that is.
+pub(crate) fn meeting_of_aim(schedule: &Arc<Schedule>) -> Option<(Vec<String>, WorldTime)> {
     let mut world = build(schedule, &[], u64::MAX).ok()?;
     let healed = WorldTime::ZERO + schedule.phases.heal_at;
     let faults = |world: &mut World<Cluster>| aimed_ending::run_until(world, healed).map(|()| None);
     judge_phases(&mut world, schedule, faults);
-    world.into_system().ending.map(|ending| ending.states)
+    world.into_system().ending.map(|ending| (ending.states, ending.at))
 }
 
 fn from_breach(Breach { invariant, symptom }: Breach) -> Failure {

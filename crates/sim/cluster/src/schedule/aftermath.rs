@@ -1,9 +1,12 @@
 //! How far damage may go, and what stays wrong with a cluster after its faults.
 
-use quorate_engine::NodeId;
+use quorate_engine::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
-use super::Aim;
+use super::{Aim, Rollback};
+
+/// Any leader has stepped down long before.
+const MAX_ROLLBACK_TIME: Nanos = Nanos::from_secs(3_600);
 
 /// What the faults may leave behind. By default that is nothing which a cluster has to overcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +25,9 @@ pub struct Aftermath {
     /// The disk that hangs once the faults are over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hung_disk: Option<HungDisk>,
+    /// The members that start from old or empty disks at the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<Rollback>,
     /// The members that run half connected if they are [absent](super::Phases::absent). All other
     /// absent members are down.
     #[serde(rename = "outsider", skip_serializing_if = "Vec::is_empty")]
@@ -74,6 +80,9 @@ impl Aftermath {
         if let Some(hung) = &mut self.hung_disk {
             hung.node.0 %= gone.0;
         }
+        if let Some(rollback) = &mut self.rollback {
+            rollback.first.0 %= gone.0;
+        }
         if let Some(last_copy) = self.aim.as_mut().and_then(|aim| aim.last_copy.as_mut()) {
             last_copy.keeper.0 %= gone.0;
         }
@@ -86,6 +95,14 @@ impl Aftermath {
     /// `nodes` is the number of members and spares.
     pub(super) fn check(&self, nodes: u32) -> Result<(), String> {
         let mut named = Vec::from_iter(self.hung_disk.map(|hung| hung.node));
+        if let Some(rollback) = self.rollback {
+            if rollback.down_for > MAX_ROLLBACK_TIME {
+                return Err(format!(
+                    "aftermath.rollback.down_for_ns: give at most {MAX_ROLLBACK_TIME}"
+                ));
+            }
+            named.push(rollback.first);
+        }
         if let Some(aim) = &self.aim {
             aim.check()?;
             named.extend(aim.last_copy.map(|last_copy| last_copy.keeper));

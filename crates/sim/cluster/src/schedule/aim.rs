@@ -33,6 +33,10 @@ pub struct Aim {
     /// In how many places the member's store rots then.
     #[serde(skip_serializing_if = "is_default")]
     pub rot: u32,
+    /// For how long it is cut off from its peers then, unless it has a fault that lasts. Its states
+    /// would otherwise be over before it finds the rot.
+    #[serde(rename = "cut_off_ns", skip_serializing_if = "is_default")]
+    pub cut_off: Nanos,
     /// The record that rots then in all stores but one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_copy: Option<LastCopy>,
@@ -55,7 +59,7 @@ impl Aim {
         Member::TRANSIENT_STATES.iter().copied().chain([STORE_WRITING])
     }
 
-    pub(super) fn damages_disks(&self) -> bool {
+    pub(crate) fn damages_disks(&self) -> bool {
         self.rot > 0 || self.last_copy.is_some()
     }
 
@@ -83,6 +87,9 @@ impl Aim {
         let mut text = format!("from {} on, the faults end once {role} is in {states}", self.after);
         if self.rot > 0 {
             text += ", and its store rots";
+        }
+        if self.cut_off > Nanos::ZERO {
+            text += &format!(", and it is cut off for {} unless worse lasts", self.cut_off);
         }
         if let Some(LastCopy { keeper, .. }) = self.last_copy {
             text += &format!(", and a record rots everywhere but at {keeper}");

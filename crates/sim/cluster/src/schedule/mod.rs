@@ -19,6 +19,7 @@ pub mod holds;
 mod message_kind;
 mod mistake;
 mod odds;
+mod old_files;
 mod quiet_cluster;
 pub(crate) mod steering;
 #[doc(hidden)]
@@ -56,8 +57,9 @@ pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan
 #[doc(hidden)]
 pub use message_kind::MessageKind;
 pub use mistake::Mistake;
-#[doc(hidden)]
 pub use odds::{Odds, Pace};
+#[doc(hidden)]
+pub use old_files::{Release, Rollback, Upgrade};
 use quorate_engine::{
     DiskConfig, DriftPpm, Fault, Nanos, NetworkConfig, NodeId, NoiseSeed, ScheduledFault, Seed,
     SignedNanos, Stream, WorldTime,
@@ -119,6 +121,9 @@ pub struct Schedule {
     /// What the faults may leave behind.
     #[serde(default, skip_serializing_if = "is_default")]
     pub aftermath: Aftermath,
+    /// The starts from the files of earlier releases.
+    #[serde(default, rename = "upgrade", skip_serializing_if = "Vec::is_empty")]
+    pub upgrades: Vec<Upgrade>,
     /// The own settings of members and spares; a node without an entry has the usual ones.
     #[serde(default, rename = "tuning", skip_serializing_if = "Vec::is_empty")]
     pub tunings: Vec<Tuning>,
@@ -254,6 +259,12 @@ impl Schedule {
         self.steps.map_or(Ok(()), StepsPlan::check)?;
         self.disk_delays.check()?;
         self.aftermath.check(nodes)?;
+        if let Some(Upgrade { node, .. }) = self.upgrades.iter().find(|it| it.node.0 >= nodes) {
+            let last = nodes - 1;
+            return Err(format!(
+                "an upgrade names {node}, but members and spares are n0 to n{last}"
+            ));
+        }
         self.component.as_deref().map_or(Ok(()), check_component)
     }
 

@@ -78,6 +78,7 @@ impl Odds {
             removed_members_stop: (draws.stream("removed-members-stop", 0, 0))
                 .chance(self.removed_members_stop.0),
             aim: schedule.aftermath.aim.take(),
+            rollback: schedule.aftermath.rollback,
             hung_disk: draws.hung_disk(schedule.cluster.members),
             outsiders: draws.outsiders(schedule),
         };

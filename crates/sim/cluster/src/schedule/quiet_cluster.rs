@@ -67,6 +67,7 @@ pub(super) fn without_entries(scenario: &str) -> Schedule {
         disk_delays: DiskDelays::default(),
         steps: None,
         aftermath: Aftermath::default(),
+        upgrades: Vec::new(),
         tunings: Vec::new(),
         clocks: Vec::new(),
         clients: Vec::new(),

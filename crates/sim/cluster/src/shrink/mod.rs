@@ -83,6 +83,7 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
         lower(shrinker, &THRESHOLD_REDUCTIONS);
     }
     shrinker.remove_from(|schedule| &mut schedule.aftermath.outsiders);
+    shrinker.remove_from(|schedule| &mut schedule.upgrades);
     for node in 0..shrinker.best.tunings.len() {
         shrinker.attempt_with(|schedule| schedule.tunings[node] = Tuning::default());
     }
@@ -105,7 +106,7 @@ fn name_aimed_states(shrinker: &mut Shrinker) {
     if shrinker.best.aftermath.aim.is_none() {
         return;
     }
-    let Some(states) = run::states_at_aim(&Arc::new(shrinker.best.clone())) else { return };
+    let Some((states, _)) = run::meeting_of_aim(&Arc::new(shrinker.best.clone())) else { return };
     let mut attempt = |states: &[String]| {
         !states.is_empty()
             && shrinker.attempt_with(|schedule| {

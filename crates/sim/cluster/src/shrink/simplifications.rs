@@ -5,7 +5,7 @@ use quorate_engine::{Fault, Nanos, NodeId};
 use crate::schedule::{Delays, DiskDelays, LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES};
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 41] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 44] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
     |schedule| schedule.lockers.iter_mut().for_each(|locker| locker.service = None),
@@ -20,10 +20,13 @@ pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 41] = [
     |schedule| (schedule.phases.absent, schedule.aftermath.outsiders) = (Vec::new(), Vec::new()),
     |schedule| schedule.aftermath.outsiders.clear(),
     |schedule| schedule.aftermath.hung_disk = None,
+    |schedule| schedule.aftermath.rollback = None,
+    |schedule| schedule.upgrades.clear(),
     |schedule| schedule.aftermath.aim = None,
     |schedule| schedule.aftermath.aim.iter_mut().for_each(|aim| aim.after = Nanos::ZERO),
     |schedule| schedule.aftermath.aim.iter_mut().for_each(|aim| aim.rot = 0),
     |schedule| schedule.aftermath.aim.iter_mut().for_each(|aim| aim.last_copy = None),
+    |schedule| schedule.aftermath.aim.iter_mut().for_each(|aim| aim.cut_off = Nanos::ZERO),
     |schedule| schedule.aftermath.unlimited_damage = false,
     |schedule| schedule.aftermath.removed_members_stop = false,
     |schedule| schedule.disk_delays = DiskDelays::default(),
@@ -95,6 +98,7 @@ pub(super) fn without_last_member(schedule: &Schedule) -> Option<Schedule> {
     smaller.clocks.truncate(left as usize);
     smaller.tunings.truncate(left as usize);
     smaller.aftermath.remove_node(gone);
+    smaller.upgrades.retain(|upgrade| upgrade.node != gone);
     smaller.phases.absent.retain(|node| *node != gone);
     smaller.faults.retain_mut(|scheduled| remove_node(&mut scheduled.fault, gone));
     smaller.phases.at_rest.retain_mut(|fault| remove_node(fault, gone));

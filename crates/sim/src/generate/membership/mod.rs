@@ -12,8 +12,6 @@ use crate::schedule::{MemberChange, OperatorAction, OperatorPlan, PlannedChange}
 const FEW_VOTERS: usize = 3;
 /// A cluster of this many voters or more does not grow.
 const MANY_VOTERS: usize = 6;
-/// The share of shrinking steps that may go below [`FEW_VOTERS`].
-const BELOW_FEW_VOTERS_PPM: u32 = 100_000;
 /// The share of new members that stay learners until the next learner is added.
 const STAYS_LEARNER_PPM: u32 = 250_000;
 /// The limit on the operator's requests that leave the group unchanged.
@@ -175,7 +173,7 @@ impl Steps<'_> {
         match project {
             Reconfiguration::Grow if voters >= MANY_VOTERS => self.shrink(),
             Reconfiguration::Shrink
-                if voters <= FEW_VOTERS && !self.stream.chance(BELOW_FEW_VOTERS_PPM) =>
+                if voters <= FEW_VOTERS && !self.stream.chance(self.membership.below_three.0) =>
             {
                 self.grow();
             }

@@ -151,3 +151,10 @@ fn shrinking_names_the_states_in_which_the_aim_was_met() {
     let aim = shrunk.aftermath.aim.as_ref().expect("no run was left to remove it");
     assert!(aim.skips == 0 && !aim.states.is_empty(), "{aim:?}");
 }
+
+#[test]
+fn a_report_lists_no_fault_that_comes_after_the_aim() {
+    use quorate_sim::engine::campaign::subject::Describe as _;
+    let lines = aimed_at_a_transfer().describe().join("\n");
+    assert!(lines.contains("crash n2") && !lines.contains("crash n0"), "{lines}");
+}

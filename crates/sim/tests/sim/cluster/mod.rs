@@ -6,6 +6,7 @@ mod fault_triggers;
 mod holds;
 mod leases;
 mod membership_changes;
+mod old_files;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -85,6 +86,7 @@ fn quiet() -> Schedule {
         disk_delays: DiskDelays::default(),
         steps: None,
         aftermath: Aftermath::default(),
+        upgrades: Vec::new(),
         tunings: Vec::new(),
         clocks: Vec::new(),
         clients: vec![client(1), client(2)],

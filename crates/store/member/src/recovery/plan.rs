@@ -2,8 +2,8 @@
 //!
 //! It changes neither the log nor a snapshot. Its only writes are the repairs of [`Store::open`].
 //!
-//! It tries the newest snapshot, and then the one before. It skips none for a failed disk
-//! operation, since the next start may succeed. If neither will do and the log does not reach back
+//! It tries the newest snapshot, and then the one before. It skips none for a failed
+//! write, since the next start may succeed. If neither will do and the log does not reach back
 //! to its first entry, a member with peers starts over: empty, in doubt, and with its term and
 //! vote.
 //!

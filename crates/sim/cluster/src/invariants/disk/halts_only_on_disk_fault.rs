@@ -1,23 +1,43 @@
 //! StopsForItsDisk: a member halts only because its disk failed, is damaged or was replaced, never
-//! because it issued an invalid disk operation.
+//! because it issued an invalid disk operation. It gives a record up only if it has no peer to ask,
+//! and cannot read that record itself.
 
 use quorate_member::HaltReason;
+use quorate_mvcc::DamagedPart;
 use quorate_vfs::DiskError;
 
 use crate::check_exceptions::Exception;
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
-use crate::invariants::{Checked, ensure};
+use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
 
 pub(crate) const NAME: &str = "StopsForItsDisk";
 pub(crate) const STATEMENT: &str = "a member stops only because its disk failed or is damaged, \
     never because it issued an invalid disk operation";
 
-pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
-    let halted = change.activity.halted.as_ref();
-    halted.map_or(Ok(()), |reason| check_reason(shadow, change.member, reason))
+pub(crate) struct StopsForItsDisk;
+
+impl Invariant for StopsForItsDisk {
+    #[inline]
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        let halted = change.activity.halted.as_ref();
+        halted.map_or(Ok(()), |reason| check_reason(shadow, change.member, reason))
+    }
+
+    #[inline]
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let Some(HaltReason::NoCopy(damage)) = &step.node.activity.halted else { return Ok(()) };
+        let DamagedPart::Record { change: Some(change), .. } = &damage.part else { return Ok(()) };
+        let member = run.member();
+        let copy = step.node.member.store().reader(step.disk).record_at(change);
+        ensure(!matches!(copy, Ok(Some(_))), NAME, "gives-up-readable", &[&member], || {
+            format!("n{member} stops for a record that it can still read\n  {damage}")
+        })
+    }
 }
 
 pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltReason) -> Checked {
+    // A running member can write its log and its snapshots' files anew.
+    let is_in_store = shadow.members[member].damage.is_some_and(|it| it.in_store);
     let is_disks = match reason {
         HaltReason::Disk(error) => {
             matches!(error, DiskError::Io { .. } | DiskError::NoSpace { .. })
@@ -27,17 +47,18 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         HaltReason::AlreadyStarted(_) => shadow.members[member].was_replaced,
         // No member of a run forgets without knowing it.
         HaltReason::Diverged { .. } => false,
-        _ => {
-            // A running member can write its log and its snapshots' files anew.
-            let is_in_store = shadow.members[member].damage.is_some_and(|it| it.in_store);
-            shadow.exceptions.allow(Exception::StopsForDamage, is_in_store)
+        HaltReason::NoCopy(_) => {
+            let is_lost = is_in_store && shadow.is_alone(member);
+            shadow.exceptions.allow(Exception::StopsAsSoleMember, is_lost)
         }
+        _ => shadow.exceptions.allow(Exception::StopsForDamage, is_in_store),
     };
     ensure(is_disks, NAME, "halts", &[&member, &reason.to_string()], || {
         let replica = &shadow.members[member];
         let why = match reason {
             HaltReason::Disk(_) => "because it has asked its disk for something invalid",
             HaltReason::AlreadyStarted(_) => "as if its disk had been replaced",
+            HaltReason::NoCopy(_) if is_in_store => "though it has a peer to ask",
             _ if replica.had_damaged_store => "though it had repaired the damage to its store",
             _ => "though nothing has damaged its store",
         };

@@ -12,3 +12,4 @@ pub(super) mod scrubber_finds_rot;
 pub(super) mod sole_member_repairs;
 pub(super) mod starts_after_faults;
 pub(super) mod steps_do_not_wait;
+pub(crate) mod survives_rollback;

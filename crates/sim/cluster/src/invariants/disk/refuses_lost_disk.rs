@@ -1,8 +1,8 @@
 //! RefusesLostDisk: a member that has run before takes no part in its cluster with an empty disk,
 //! or with the disk of another member.
 //!
-//! A run cannot wipe a member's disk and continue, since Raft promises nothing then. So the check
-//! works on copies, at most once a run: one member campaigns, and another has the wrong disk.
+//! Most invariants end where a run wipes a member's disk, since Raft promises nothing then. So the
+//! check works on copies, at most once a run: one member campaigns, and another has the wrong disk.
 
 use quorate_engine::{Cause, NodeId, NoiseSeed, Stream};
 use quorate_member::{HaltReason, Input, Member, Output, PeerMessage, RecoveryError, Time, Timer};

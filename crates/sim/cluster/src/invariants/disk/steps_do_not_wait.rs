@@ -39,10 +39,10 @@ impl Invariant for StepsDoNotWait {
         };
         let may_be_damaged = run.shadow.members[node].was_damaged
             || step.disk.has_misread(directory(FileKind::Store));
-        let is_allowed = run
-            .shadow
-            .exceptions
-            .allow(Exception::ReadNotDeferred, may_be_damaged && activity.is_about_damage);
+        let is_allowed = run.shadow.exceptions.allow(
+            Exception::ReadNotDeferred,
+            may_be_damaged && activity.is_about_damage && run.shadow.is_alone(node),
+        );
         ensure(is_allowed, NAME, "step-reads", &[&node], || {
             format!("n{node} waits for a read of {path}, and handles nothing else meanwhile")
         })

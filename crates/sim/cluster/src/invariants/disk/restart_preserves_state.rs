@@ -94,6 +94,10 @@ fn check(
 /// The running store counts no more live bytes than a restarted one, or it would leak space. Merged
 /// segments are skipped: a merge keeps tombstones for a while that a start counts as dead.
 fn check_space(node: NodeId, now: &Store, then: &Store) -> Checked {
+    // The run waits for the sweeps of the group's members, but a removed one may still be at work.
+    if now.is_at_work() {
+        return Ok(());
+    }
     let then = then.segments();
     for segment in now.segments().iter().filter(|segment| !segment.is_merged) {
         // The copy may not know that the last entries are committed, and so lack their data.

@@ -89,6 +89,13 @@ pub enum ScenarioError {
         /// The operating system's error.
         reason: String,
     },
+    /// The file is no text, or in an encoding that quorate does not read.
+    Encoding {
+        /// The file.
+        file: String,
+        /// What is wrong, with its remedy.
+        reason: String,
+    },
     /// The file is a repro file: it describes a single run.
     Repro {
         /// The file.
@@ -110,6 +117,9 @@ impl ScenarioError {
                 format!("{file}: the scenario cannot be read: {reason}"),
                 "check the path and its permissions".to_owned(),
             ),
+            ScenarioError::Encoding { file, reason } => {
+                return quorate_base::Error::new(format!("cannot read {file}: {reason}"));
+            }
             ScenarioError::Repro { file } => (
                 format!("{file}: this is a repro file, not a scenario"),
                 format!("run it again with: {} replay {}", quorate(), shell_path(file)),
@@ -153,9 +163,12 @@ impl Scenario {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
         }
         if name.contains(std::path::is_separator) || name.ends_with(".toml") {
-            let unreadable = |error: std::io::Error| ScenarioError::Unreadable {
-                file: name.to_owned(),
-                reason: error.to_string(),
+            let unreadable = |error: std::io::Error| {
+                let (file, reason) = (name.to_owned(), error.to_string());
+                match error.kind() {
+                    std::io::ErrorKind::InvalidData => ScenarioError::Encoding { file, reason },
+                    _ => ScenarioError::Unreadable { file, reason },
+                }
             };
             let text = files::read(Path::new(name)).map_err(unreadable)?;
             if text.lines().any(|line| line == "[expected]") {

@@ -105,3 +105,19 @@ fn a_member_answers_without_a_search_of_the_entries_that_a_snapshot_replaces() {
     assert_eq!((member.applied(), member.view().log.base()), (LogIndex::ZERO, LogIndex(1 << 50)));
     assert!(sent.iter().any(|message| message.to() == asker));
 }
+
+/// While only the answers are lost, each heartbeat would cause another question.
+#[test]
+fn repeated_questions_cause_one_early_heartbeat() {
+    let mut group = Group::with(3, named);
+    group.campaign(0);
+    group.settle_without(&[NodeId(3)]);
+    for _ in 0..5 {
+        group.deliver(FirstStartMessage::Question.between(NodeId(3), NodeId(1)));
+    }
+    let heartbeats = group.messages.iter().filter(|it| match it {
+        PeerMessage::Raft { message, .. } => matches!(message.body, Body::Heartbeat { .. }),
+        _ => false,
+    });
+    assert_eq!(heartbeats.count(), 2, "each follower gets one");
+}

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_member::{
-    DiskQueue, Error, LeaseRequest, PeerMessage, Request, RequestToken, Time, Timer,
+    DiskQueue, Error, LeaseRequest, PeerMessage, Request, RequestToken, Retention, Time, Timer,
 };
 use quorate_mvcc::PutRequest;
 use quorate_raft::{Body, Change, MembershipChange, NodeId, Role};
@@ -281,4 +281,24 @@ pub(super) fn is_stalled_after(group: &mut Group, seconds: u64) -> bool {
         group.fire(0, Timer::Heartbeat);
     }
     group.members[0].is_disk_stalled()
+}
+
+/// It may find no successor, and its followers apply the compaction.
+#[test]
+fn a_leader_whose_disk_is_stalled_still_proposes_a_compaction() {
+    let mut group = Group::with(3, |config| config.retention = Some(Retention::Time(5 * SECOND)));
+    group.campaign(0);
+    group.settle();
+    group.write([put("key", "old"), put("key", "new")]);
+    let mut timed = Timed::new(group);
+    timed.group.ask(0, put("key", "unwritten"));
+    timed.pass(4 * SECOND, |_, _| NEVER);
+    let last_request = |timed: &Timed| {
+        let leader = &timed.group.members[0];
+        assert!(leader.is_disk_stalled());
+        leader.entry(leader.view().log.last_index()).and_then(|entry| entry.request())
+    };
+    assert!(!matches!(last_request(&timed), Some(Request::Compact(_))));
+    timed.pass(2 * SECOND, |_, _| NEVER);
+    assert!(matches!(last_request(&timed), Some(Request::Compact(_))));
 }

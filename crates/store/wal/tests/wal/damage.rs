@@ -482,3 +482,19 @@ fn damage_across_segments_is_reported_in_each_of_them() {
     overwrite(&mut disk, &files[2], 0, &vec![0xa5; lens[1]]);
     assert_eq!(damage(&disk)[1..], [(files[2].clone(), lens[1], Corruption::NoSeal)]);
 }
+
+#[test]
+fn an_entry_whose_type_has_rotted_does_not_pass_for_the_metadata() {
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+    let start = wal.end().offset as usize;
+    for index in 1..=2 {
+        save(&mut disk, &mut wal, Some(state(1, 1, 0)), &[entry(index, 1, "value")]);
+    }
+    let file = segments(&disk).remove(0);
+    remove_witness(&mut disk);
+    // The frame after the first has the metadata, and the tenth byte of a frame is its type.
+    overwrite(&mut disk, &file, 16, &[0xff; 16]);
+    overwrite(&mut disk, &file, start + 9, &[1]);
+    let refused = Wal::read(&disk, &dir()).expect_err("the metadata is lost").to_string();
+    assert!(refused.contains("no other header has the log's metadata"), "{refused}");
+}

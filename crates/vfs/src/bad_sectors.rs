@@ -6,6 +6,8 @@ use super::{DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 
 /// How often a sector is tried before it counts as lost.
 const MAX_TRIES: usize = 3;
+/// A disk with more bad sectors in one read has failed as a whole, perhaps only for a while.
+const MAX_LOST_SECTORS: usize = 256;
 /// What stands for a lost byte. Zeros would look like a write that has never happened.
 const LOST_BYTE: u8 = 0xff;
 
@@ -33,12 +35,23 @@ pub fn read_ahead(
 /// checksums then treats those like any other damage.
 ///
 /// # Errors
-/// Any but a failure of the medium.
+/// Any but a failure of the medium. That too, if it affects more than a few pages.
 pub fn read_past_bad_sectors(
     disk: &dyn ReadDisk,
     file: &DiskPath,
     offset: u64,
     len: usize,
+) -> Result<Bytes, DiskError> {
+    read_in_halves(disk, file, offset, len, &mut 0)
+}
+
+/// `lost` counts the bad sectors so far.
+fn read_in_halves(
+    disk: &dyn ReadDisk,
+    file: &DiskPath,
+    offset: u64,
+    len: usize,
+    lost: &mut usize,
 ) -> Result<Bytes, DiskError> {
     let end = offset + len as u64;
     let middle = (offset + len as u64 / 2).max(offset + 1).next_multiple_of(SECTOR_BYTES);
@@ -46,14 +59,17 @@ pub fn read_past_bad_sectors(
     let is_one_sector = middle <= offset;
     let tries = if is_one_sector { MAX_TRIES } else { 1 };
     let mut reads = (0..tries).map(|_| disk.read(file, offset, len));
-    if let Some(read) = reads.find(|read| !matches!(read, Err(DiskError::Io { .. }))) {
+    let is_final =
+        |read: &_| *lost == MAX_LOST_SECTORS || !matches!(read, Err(DiskError::Io { .. }));
+    if let Some(read) = reads.find(is_final) {
         return read;
     }
     if is_one_sector {
+        *lost += 1;
         return Ok(vec![LOST_BYTE; len].into());
     }
-    let first = read_past_bad_sectors(disk, file, offset, (middle - offset) as usize)?;
-    let second = read_past_bad_sectors(disk, file, middle, (end - middle) as usize)?;
+    let first = read_in_halves(disk, file, offset, (middle - offset) as usize, lost)?;
+    let second = read_in_halves(disk, file, middle, (end - middle) as usize, lost)?;
     Ok([first, second].concat().into())
 }
 
@@ -88,6 +104,16 @@ mod tests {
             let read = read_past_bad_sectors(&disk, &file, from, (to - from) as usize);
             assert_eq!(read.unwrap(), Vec::from_iter(right), "{from}..{to}");
         }
+    }
+
+    #[test]
+    fn a_file_that_fails_everywhere_is_an_error_and_no_damage() {
+        let (mut disk, file) = spoilt();
+        let len = 2 * MAX_LOST_SECTORS * 512;
+        disk.write(&file, 0, &vec![7; len]).unwrap();
+        disk.power_loss(|_| true);
+        (0..len as u64).step_by(512).for_each(|byte| assert!(disk.spoil_sector(&file, byte)));
+        assert!(read_past_bad_sectors(&disk, &file, 0, len).is_err());
     }
 
     #[test]

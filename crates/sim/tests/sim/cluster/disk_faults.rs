@@ -180,7 +180,7 @@ fn a_member_notices_a_write_of_its_log_that_went_elsewhere() {
 }
 
 #[test]
-fn a_cluster_that_has_lost_entries_in_all_logs_elects_nobody() {
+fn a_cluster_with_holes_in_all_logs_pieces_one_together_or_elects_nobody() {
     let nodes = Vec::from_iter((0..3).map(NodeId));
     let rot = |node: &NodeId| at(950, Fault::BitRot { node: *node, files: FileKind::Log, bits: 8 });
     // Rot may hit the witness instead, so each log gets several tries.
@@ -192,5 +192,9 @@ fn a_cluster_that_has_lost_entries_in_all_logs_elects_nobody() {
     assert!(!spared.is_empty() && !lost.is_empty());
     let is_beyond_repair = |it: &&Outcome| it.marks.contains_key("exception:BeyondRepair");
     assert!(!spared.iter().any(is_beyond_repair));
-    assert!(lost.iter().all(|it| is_beyond_repair(it) && it.operations.ok_after_heal == 0));
+    for outcome in &lost {
+        let is_repaired = outcome.marks.contains_key("log-pieced-together");
+        assert_eq!(is_beyond_repair(outcome), !is_repaired);
+        assert_eq!(outcome.operations.ok_after_heal > 0, is_repaired);
+    }
 }

@@ -89,9 +89,9 @@ pub async fn local_members(driver: &mut impl Driver) -> CallResult<(Header, Vec<
     .await
 }
 
-/// Snapshot: begins a backup that has all that was acknowledged before the call. A member that gets
-/// no quorum's confirmation within the request timeout gives what it has, which may be all that is
-/// left of the cluster.
+/// Snapshot: begins a backup that has all that was acknowledged before the call. A member that still
+/// follows no leader after the request timeout gives what it has, which may be all that is left of the
+/// cluster.
 ///
 /// # Errors
 /// If the client is no administrator, or the member has not caught up.
@@ -100,7 +100,7 @@ pub async fn backup(driver: &mut impl Driver) -> CallResult<(Header, BackupStart
         Ok(()) => can_read(driver, false).await,
         Err(error) => Err(error),
     };
-    if confirmed != Err(Error::TimedOut.into()) {
+    if confirmed != Err(Error::TimedOut.into()) || driver.readiness().has_leader {
         confirmed?;
     }
     let begun = try_to_serve(driver, Privilege::Root, |member, token| {

@@ -147,7 +147,8 @@ pub(super) fn check_is_new(disk: &dyn Disk, layout: &Layout) -> Result<(), Recov
 /// Reads the log. One that has lost all from its first seal on has the bytes of a new log of
 /// etcd's. Only the store's directory, which etcd lacks, shows that it is ours and damaged.
 pub(super) fn read_log(disk: &dyn Disk, layout: &Layout) -> Result<Contents, WalError> {
-    let contents = Wal::read(disk, &layout.wal)?;
+    let read = || Wal::read(disk, &layout.wal);
+    let contents = confirm_damage(disk, layout, read, |it| !it.damage().is_empty())?;
     let is_bare_header = !contents.is_sealed() && contents.entries().next().is_none();
     if !is_bare_header || disk.list(&layout.store).is_err() {
         return Ok(contents);
@@ -285,5 +286,31 @@ pub(super) fn newest_snapshot_file(
     layout: &Layout,
     before: SnapshotId,
 ) -> Result<Loaded, DiskError> {
-    snap::load_newest(disk, &layout.snapshots, |id| id < before && contents.continues(id))
+    let is_usable = |id| id < before && contents.continues(id);
+    let read = || snap::load_newest(disk, &layout.snapshots, is_usable);
+    confirm_damage(disk, layout, read, |loaded| !loaded.damaged.is_empty())
+}
+
+/// Reads once more what seems damaged, after the disk has shown that it works. While a volume is away
+/// all sectors look bad, and a member must not give up its files for that.
+fn confirm_damage<T, E: From<DiskError>>(
+    disk: &dyn Disk,
+    layout: &Layout,
+    read: impl Fn() -> Result<T, E>,
+    is_damaged: impl Fn(&T) -> bool,
+) -> Result<T, E> {
+    let first = read()?;
+    if !is_damaged(&first) {
+        return Ok(first);
+    }
+    let mut failure = None;
+    for file in disk.list(&layout.wal)? {
+        for offset in disk.len(&file)?.checked_sub(1).into_iter().flat_map(|last| [0, last]) {
+            match disk.read_uncached(&file, offset, 1) {
+                Ok(_) => return read(),
+                Err(error) => failure = Some(error),
+            }
+        }
+    }
+    failure.map_or(Ok(first), |error| Err(error.into()))
 }

@@ -517,3 +517,20 @@ fn the_first_header_names_the_owner_even_if_the_end_of_the_log_is_another_member
     }
     assert_eq!(Member::owner_of(&group.disks[0]), Some((7, NodeId(1))));
 }
+
+#[test]
+fn reads_that_fail_for_a_while_cost_no_snapshot() {
+    let mut group = shortened();
+    let files = Vec::from_iter(group.disks[2].files().cloned());
+    // Six failures make a snapshot look damaged.
+    for failures in 1..=6 {
+        let mut disk = group.disks[2].clone();
+        let dir = |name| quorate_vfs::DiskPath::new(name).expect("a valid name");
+        for _ in 0..failures {
+            disk.arm(quorate_vfs::DiskFailure::Read { dir: dir("member/snap") });
+        }
+        let started = Member::start(group.next_life(2), &mut disk, group.now);
+        assert!(started.is_ok_and(|(_, recovery)| recovery.set_aside.is_empty()), "{failures}");
+        assert!(files.iter().all(|file| disk.len(file).is_ok()));
+    }
+}

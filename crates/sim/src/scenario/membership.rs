@@ -57,6 +57,7 @@ pub(crate) struct MembershipSpec {
     pub(crate) gap: Within<Nanos>,
     /// The share of the projects `shrink` that may leave fewer than three voters. The others add one
     /// instead.
+    ///
     /// Default: `"10%"`.
     #[serde(default = "seldom", deserialize_with = "single")]
     pub(crate) below_three: Ppm,

@@ -155,6 +155,7 @@ fn a_scenario_without_a_membership_table_has_no_spares() {
 #[test]
 fn the_newcomer_is_usually_the_spare_that_has_waited_longest() {
     let membership = MembershipSpec {
+        below_three: crate::engine::quantity::Ppm(0),
         count: crate::scenario::Within::exactly(1),
         projects: crate::scenario::Choices::new(vec![Reconfiguration::Grow]),
         gap: crate::scenario::Within::exactly(Nanos::ZERO),

@@ -111,7 +111,8 @@ fn each_client_has_the_name_of_a_node_that_takes_a_step_at_its_events() {
             let first = run.trace.partition_point(|step| step.time < event.time.0);
             let steps = run.trace[first..].iter().take_while(|step| step.time == event.time.0);
             let mut nodes = steps.filter_map(|step| step.node);
-            let is_there = nodes.any(|node| name_of(run, node) == Some(&name));
+            let of_node = (name != "a member's call").then_some(&name);
+            let is_there = nodes.any(|node| name_of(run, node) == of_node);
             assert!(is_there || name == "automatic compaction", "{name}: {event:?}");
             names.insert(name);
         }

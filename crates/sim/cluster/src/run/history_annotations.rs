@@ -34,7 +34,7 @@ pub(super) fn name_clients(history: &mut History) {
             clients.insert(client);
         }
     }
-    history.name_clients(clients.into_iter().filter_map(|it| Some((it, name_of(it)?))).collect());
+    history.name_clients(clients.into_iter().map(|it| (it, name_of(it))).collect());
 }
 
 /// The engine calls every node of a fault `n` and its number, as if it were a member.
@@ -48,10 +48,11 @@ pub(super) fn name_clients_in_faults(trace: &mut [TraceEvent], nodes: &[NodeKind
     }
 }
 
-fn name_of(client: ClientId) -> Option<String> {
+fn name_of(client: ClientId) -> String {
     match client {
-        AUTO_COMPACTION_CLIENT => Some("automatic compaction".to_owned()),
-        committed_log_as_watch::CLIENT => Some("the committed log".to_owned()),
-        _ => NodeKind::of_client(client).name(),
+        AUTO_COMPACTION_CLIENT => "automatic compaction".to_owned(),
+        committed_log_as_watch::CLIENT => "the committed log".to_owned(),
+        // Members have no names, and record only the writes that they make for their clients' calls.
+        _ => NodeKind::of_client(client).name().unwrap_or_else(|| "a member's call".to_owned()),
     }
 }

@@ -94,14 +94,15 @@ impl<'a> Explanation<'a> {
         self.take("crash", &[commit, self.latest_commit(self.get("saved_term"))])
     }
 
-    /// A follower that gets another log in a new term, and has heard no leader, has repaired it.
+    /// A follower that gets another log in a new term, and not from its leader, has repaired it.
     fn repair(&mut self) -> Followed {
         let is_new_term = self.term != self.get("term");
         if !is_new_term || self.seen.role != Role::Follower || self.seen.is_loyal {
             return Ok(());
         }
         let log = self.observed_log()?;
-        if log == self.get("log") {
+        let sent = self.tie.hints.sent.get(&self.term);
+        if log == self.get("log") || sent.is_some_and(|sent| self.values().is_prefix(log, *sent)) {
             return Ok(());
         }
         self.tie.hints.entered.insert((self.term, self.server), log);

@@ -548,14 +548,19 @@ pub(crate) fn read_frame(
     bound: usize,
     disk: &dyn Disk,
 ) -> Result<(FrameHeader, Bytes), Defect> {
-    let mut bytes = segment.read(dir, offset, HEADER_BYTES, bound.max(HEADER_BYTES), disk)?;
+    let read = |len| segment.read(dir, offset, len, len, disk).map_err(Defect::from);
+    let mut bytes = match read(bound.max(HEADER_BYTES)) {
+        // The bound may reach into a bad sector after the frame.
+        Err(defect) if defect.is_bad_sector() => read(HEADER_BYTES)?,
+        bytes => bytes?,
+    };
     if bytes.len() < HEADER_BYTES {
         return Err(Defect::Missing);
     }
     let header = FrameHeader::decode(&bytes, segment.info.seed(), offset).ok_or(Defect::Header)?;
     let frame_len = usize::try_from(header.frame_len()).map_err(|_| Defect::Header)?;
     if bytes.len() < frame_len {
-        bytes = segment.read(dir, offset, frame_len, frame_len, disk)?;
+        bytes = read(frame_len)?;
     }
     Ok((header, body_of(header, &bytes)?))
 }

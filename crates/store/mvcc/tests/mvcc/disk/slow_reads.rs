@@ -198,8 +198,8 @@ fn a_range_finds_its_first_unreadable_record_in_a_few_attempts() {
     let mut disk = Slow::of(&machine);
     disk.0.bad = 7 * FRAME..9 * FRAME;
     let results = disk.0.attempts(|| machine.store.reader(&disk).range(&all_keys(None)));
-    // They lack the shared read, the single ones, and the keys file.
-    let [_, _, _, Err(Failure::Damaged(damage))] = &results[..] else { panic!("{results:?}") };
+    // They lack the shared read, the single ones, the failed one's header, and the keys file.
+    let [_, _, _, _, Err(Failure::Damaged(damage))] = &results[..] else { panic!("{results:?}") };
     assert!(
         matches!(&damage.part, DamagedPart::Record { change: Some(it), .. } if it.key == key(7))
     );

@@ -3,7 +3,7 @@
 //! and cannot read that record itself.
 
 use quorate_member::HaltReason;
-use quorate_mvcc::DamagedPart;
+use quorate_mvcc::{DamagedPart, OpenError};
 use quorate_vfs::DiskError;
 
 use crate::check_exceptions::Exception;
@@ -50,6 +50,11 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         HaltReason::NoCopy(_) => {
             let is_lost = is_in_store && shadow.is_alone(member);
             shadow.exceptions.allow(Exception::StopsAsSoleMember, is_lost)
+        }
+        // A keys file that was rebuilt has no rot, but other bytes than a waiting snapshot names.
+        HaltReason::Snapshot(OpenError::Disk(DiskError::Io { operation: "change", .. })) => {
+            let was_damaged = shadow.members[member].had_damaged_store;
+            shadow.exceptions.allow(Exception::StopsForDamage, was_damaged)
         }
         _ => shadow.exceptions.allow(Exception::StopsForDamage, is_in_store),
     };

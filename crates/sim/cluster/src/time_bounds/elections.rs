@@ -32,6 +32,8 @@ pub(super) struct Elections {
     was_loyal: bool,
     was_receiving_snapshot: bool,
     waited_for_peer: bool,
+    /// How often the member had pieced its log together.
+    repairs: u64,
     /// How often the member has asked for pre-votes since it was last a follower.
     campaigns: u32,
     /// The first answer of each voter in this campaign.
@@ -155,8 +157,12 @@ impl Elections {
         if was_loyal && view.role == Role::Follower {
             clock.check_not_early(Promise::ForgetLeader, self.must_restart);
         }
-        // A starting member lets a peer with a longer log go first. Otherwise only a leader's message
-        // can make a member eligible, and that restarts the timeout.
+        // A starting member lets a peer with a longer log go first, and a repair of its log can make a
+        // member eligible at any time. Otherwise only a leader's message can, which restarts the timeout.
+        let repairs = member.health().logs_pieced_together;
+        if std::mem::replace(&mut self.repairs, repairs) != repairs {
+            self.may_restart = now;
+        }
         let own_log = (view.log.last_term(), view.log.last_index());
         let waits_for_peer =
             !member.is_caught_up() && own_log < member.raft().least_electable_log();

@@ -267,13 +267,13 @@ fn a_scenario_with_a_mistake_is_refused_with_file_line_and_remedy() {
     error: typo.toml:8:1: unknown field 'fault_tim'
       8 | fault_tim = "2s"
         | ^
-    help:  did you mean 'fault_time'? (known here: fault_time, live_within, event_budget, drills, component, absent, half_connected, unlimited_damage, removed_members_stop, quiet, altered, at_rest)
+    help:  did you mean 'fault_time'? (known here: fault_time, live_within, event_budget, drills, component, absent, half_connected, unlimited_damage, removed_members_stop, quiet, altered, at_rest, holes)
     --- exit code 2
 
     $ quorate sim smok
     --- stderr
     error: there is no scenario 'smok'
-    help:  did you mean 'smoke'? Give one of components, smoke, partition-leader, crash-loop, clock-skew, power-loss, alone, quota, disk-faults, fetched, membership-churn, lease-reads, auth, watches, dense, dense-copies, dense-groups, dense-repairs, endings, large, swarm, long, or the path of a .toml file
+    help:  did you mean 'smoke'? Give one of components, smoke, partition-leader, crash-loop, clock-skew, power-loss, alone, quota, disk-faults, fetched, holes, membership-churn, lease-reads, auth, watches, dense, dense-copies, dense-groups, dense-repairs, endings, last-copies, large, swarm, long, or the path of a .toml file
     --- exit code 2
     "#);
 }

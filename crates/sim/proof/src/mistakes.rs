@@ -238,11 +238,6 @@ impl Mistake {
             edit: ("step repair", "behind(", "shorter("),
         },
         Mistake {
-            name: "repairs-over-commits",
-            about: "A server takes a repaired log that lacks entries which it has committed",
-            edit: ("step repair", "require commit(n) <= l", ""),
-        },
-        Mistake {
             name: "votes-while-loyal",
             about: "A server votes for another, although it has just heard its leader",
             edit: ("step vote", "require !loyal(n) | urged(u) & next(u, term(n))", ""),

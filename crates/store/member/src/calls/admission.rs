@@ -79,6 +79,14 @@ pub async fn admit(driver: &mut impl Driver, is_serializable: bool) -> CallResul
 /// Fails unless there is a leader within the request timeout.
 pub(super) async fn wait_for_leader(driver: &mut impl Driver) -> CallResult<()> {
     let deadline = deadline(driver);
+    wait_for_leader_until(driver, deadline).await
+}
+
+/// Fails unless there is a leader by the deadline.
+pub(super) async fn wait_for_leader_until(
+    driver: &mut impl Driver,
+    deadline: Time,
+) -> CallResult<()> {
     while !driver.readiness().has_leader {
         driver.readiness().check_leader(driver.needs_leader())?;
         let left_ns = deadline.0.saturating_sub(driver.now().0);

@@ -6,7 +6,7 @@ use quorate_auth::Error as AuthError;
 use quorate_mvcc::{RangeRequest, Revision};
 use quorate_raft::{LogIndex, NodeId, Term};
 
-use super::admission::wait_for_leader;
+use super::admission::{RETRY_DELAY_NS, deadline, wait_for_leader, wait_for_leader_until};
 use super::{CallError, CallResult, Cleanup, Driver, Header, Sender};
 use crate::api::alarms::Alarm;
 use crate::api::error::Error;
@@ -14,6 +14,7 @@ use crate::api::members::KnownMember;
 use crate::api::request::{Privilege, Request};
 use crate::backup_and_restore::BackupStart;
 use crate::member::Member;
+use crate::recipes::is_transient;
 
 /// What a call does for a client with this token, in the visit that has found it permitted.
 type Service<T> = fn(&mut Member, Option<&str>) -> CallResult<T>;
@@ -96,10 +97,7 @@ pub async fn local_members(driver: &mut impl Driver) -> CallResult<(Header, Vec<
 /// # Errors
 /// If the client is no administrator, or the member has not caught up.
 pub async fn backup(driver: &mut impl Driver) -> CallResult<(Header, BackupStart)> {
-    let confirmed = match wait_for_leader(driver).await {
-        Ok(()) => can_read(driver, false).await,
-        Err(error) => Err(error),
-    };
+    let confirmed = catch_up(driver).await;
     if confirmed != Err(Error::TimedOut.into()) || driver.readiness().has_leader {
         confirmed?;
     }
@@ -144,6 +142,21 @@ pub async fn can_read(driver: &mut impl Driver, serializable: bool) -> CallResul
             Ok(())
         }
         Err(error) => Err(error),
+    }
+}
+
+/// Waits until the member has applied all that was committed before. An operator needs a backup most
+/// when the member is in trouble, so a transient refusal counts only at the end of the request timeout.
+async fn catch_up(driver: &mut impl Driver) -> CallResult<()> {
+    let deadline = deadline(driver);
+    loop {
+        wait_for_leader_until(driver, deadline).await?;
+        let read = can_read(driver, false).await;
+        let may_pass = matches!(read, Err(CallError::Refused(error)) if is_transient(error));
+        if !may_pass || deadline <= driver.now().after(RETRY_DELAY_NS) {
+            return read;
+        }
+        driver.pause(RETRY_DELAY_NS).await;
     }
 }
 

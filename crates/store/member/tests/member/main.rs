@@ -3,8 +3,10 @@
 mod alarms;
 mod auth;
 mod auto_compaction;
+mod backup_when_busy;
 mod bounded_step_work;
 mod budgets;
+mod call_harness;
 mod catching_up;
 mod cluster_harness;
 mod crash_points;

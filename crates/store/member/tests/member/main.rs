@@ -23,6 +23,7 @@ mod holes_in_all_logs;
 mod hung_disks;
 mod large_reads;
 mod leases;
+mod lists_and_uploads;
 mod local_log_repair;
 mod locks_and_elections;
 mod long_transactions;

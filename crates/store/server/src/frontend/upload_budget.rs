@@ -3,12 +3,9 @@
 //! The libraries that decode messages get only whole ones, since they would reserve a message's
 //! declared size at its first bytes. A message that arrives in one piece never comes here.
 //!
-//! Nobody waits for memory: the unread bytes of a waiting upload would pile up in h2, and stalled
-//! uploads would starve those that move. Instead a full pool drops the uploads that have been silent
-//! for the longest time. The pool owns their bytes, so the memory is free at once, and their clients
-//! are refused when they go on. Uploads of which little has arrived have a pool of their own, so that
-//! a few large ones cannot displace them. So have the requests that wait in a stream, which
-//! [`read_ahead`](super::read_ahead) takes out of h2.
+//! The unread bytes of an upload that waited would pile up in h2, so the core's [`UploadPool`] drops
+//! stalled ones instead. The requests that wait in a stream are there too, since
+//! [`read_ahead`](super::read_ahead) takes them out of h2.
 //!
 //! The budget is 256 MiB by default, for gRPC, HTTP and WebSockets together. The pool of small
 //! uploads has an eighth of it, and so has that of waiting requests, which is room for two million
@@ -19,40 +16,26 @@
 //! 48 KiB of requests of each stream, and the window of a paused stream. An HTTP/2 connection
 //! also keeps the memory of its largest burst of small messages until it closes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
+use quorate_member::budgets::{UploadKind, UploadPool};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 use crate::mutex::lock;
 
-/// An upload is small up to this size, which nearly all requests stay below.
-const MAX_SMALL_BYTES: usize = 64 << 10;
-/// The pool of small uploads has this fraction of the budget, and so has that of backlogs.
-const SMALL_POOL_DIVISOR: usize = 8;
-/// The pool of large uploads holds at least this many of the largest messages, whatever the budget is.
-const MIN_LARGE_UPLOADS: usize = 4;
 /// How many streams may leave their requests in h2, where flow control pauses their clients. A full
 /// window takes about 4 MiB there with renewals, and 64 MiB if each frame has one byte.
 pub(super) const MAX_PAUSED_STREAMS: u32 = 4;
 
 #[derive(Debug)]
 pub(super) struct UploadBudget {
-    small: Mutex<Pool>,
-    large: Mutex<Pool>,
-    backlogs: Mutex<Pool>,
+    small: Mutex<UploadPool>,
+    large: Mutex<UploadPool>,
+    backlogs: Mutex<UploadPool>,
     paused_streams: Arc<Semaphore>,
-}
-
-#[derive(Debug, Default)]
-struct Pool {
-    max_bytes: usize,
-    held_bytes: usize,
-    /// The uploads, in the order of their last progress.
-    uploads: BTreeMap<u64, Vec<u8>>,
-    next_number: u64,
 }
 
 /// The part of one message that has arrived so far.
@@ -93,13 +76,12 @@ impl From<Displaced> for Status {
 
 impl UploadBudget {
     pub(super) fn new(bytes: usize, max_message_bytes: usize) -> Arc<UploadBudget> {
-        let small = bytes / SMALL_POOL_DIVISOR;
-        let large = (bytes - 2 * small).max(max_message_bytes.saturating_mul(MIN_LARGE_UPLOADS));
-        let pool = |max_bytes| Mutex::new(Pool { max_bytes, ..Pool::default() });
+        let pool =
+            |kind: UploadKind| Mutex::new(UploadPool::new(kind.share(bytes, max_message_bytes)));
         Arc::new(UploadBudget {
-            small: pool(small),
-            large: pool(large),
-            backlogs: pool(small),
+            small: pool(UploadKind::Small),
+            large: pool(UploadKind::Large),
+            backlogs: pool(UploadKind::Backlog),
             paused_streams: Arc::new(Semaphore::new(MAX_PAUSED_STREAMS as usize)),
         })
     }
@@ -117,9 +99,12 @@ impl UploadBudget {
         Arc::clone(&self.paused_streams).try_acquire_owned().ok()
     }
 
-    fn pool_for(&self, length: usize) -> MutexGuard<'_, Pool> {
-        let pool = if length <= MAX_SMALL_BYTES { &self.small } else { &self.large };
-        lock(pool)
+    fn pool(&self, kind: UploadKind) -> MutexGuard<'_, UploadPool> {
+        lock(match kind {
+            UploadKind::Small => &self.small,
+            UploadKind::Large => &self.large,
+            UploadKind::Backlog => &self.backlogs,
+        })
     }
 }
 
@@ -141,7 +126,7 @@ impl Upload {
             bytes.reserve_exact(piece.len() + length / 4);
         }
         bytes.extend_from_slice(piece);
-        let number = self.budget.pool_for(length).insert(bytes);
+        let number = self.budget.pool(UploadKind::of_message(length)).insert(bytes);
         self.handle = Some(Handle { length, number });
         Ok(())
     }
@@ -160,7 +145,7 @@ impl Upload {
     /// Takes the bytes out of their pool, so that no lock is held while they are copied.
     fn take(&mut self) -> Result<Vec<u8>, Displaced> {
         let Some(Handle { length, number }) = self.handle.take() else { return Ok(Vec::new()) };
-        self.budget.pool_for(length).remove(number).ok_or(Displaced)
+        self.budget.pool(UploadKind::of_message(length)).remove(number).ok_or(Displaced)
     }
 }
 
@@ -179,7 +164,7 @@ impl Backlog {
     pub(super) fn push(&mut self, chunk: Vec<u8>) -> Result<(), Displaced> {
         let number = self.pool().insert(chunk);
         self.numbers.push_back(number);
-        let is_whole = self.pool().uploads.contains_key(&self.numbers[0]);
+        let is_whole = self.pool().contains(self.numbers[0]);
         is_whole.then_some(()).ok_or(Displaced)
     }
 
@@ -188,8 +173,8 @@ impl Backlog {
         oldest.map(|number| self.pool().remove(number).ok_or(Displaced)).transpose()
     }
 
-    fn pool(&self) -> MutexGuard<'_, Pool> {
-        lock(&self.budget.backlogs)
+    fn pool(&self) -> MutexGuard<'_, UploadPool> {
+        self.budget.pool(UploadKind::Backlog)
     }
 }
 
@@ -201,31 +186,11 @@ impl Drop for Backlog {
     }
 }
 
-impl Pool {
-    fn insert(&mut self, bytes: Vec<u8>) -> u64 {
-        self.held_bytes += bytes.capacity();
-        while self.held_bytes > self.max_bytes
-            && let Some((_, stalled)) = self.uploads.pop_first()
-        {
-            self.held_bytes -= stalled.capacity();
-        }
-        self.next_number += 1;
-        self.uploads.insert(self.next_number, bytes);
-        self.next_number
-    }
-
-    fn remove(&mut self, number: u64) -> Option<Vec<u8>> {
-        let bytes = self.uploads.remove(&number)?;
-        self.held_bytes -= bytes.capacity();
-        Some(bytes)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const LARGE: &[u8] = &[7; 2 * MAX_SMALL_BYTES];
+    const LARGE: &[u8] = &[7; 128 << 10];
 
     fn begun(budget: &Arc<UploadBudget>, piece: &[u8]) -> Upload {
         let mut upload = budget.begin();

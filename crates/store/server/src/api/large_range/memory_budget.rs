@@ -1,41 +1,23 @@
 //! The budget of memory, and of the member's time, that all lists of a server share.
 //!
-//! A list that finds the budget used up goes on in small steps, which need no reservation. So slow
-//! clients make others wait only for a large key or a large sort. Each use has its own pool, so that
-//! no list waits for a pool in which it holds a reservation.
+//! The core decides what a list [claims](ListClaim). Here its task waits for that.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
+use quorate_member::budgets::{ListClaim, ListPool, UNRESERVED_LIST_BYTES, Wait};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
-
-use super::CHUNK_BYTES;
 
 /// The bytes that a permit stands for.
 const PERMIT_BYTES: u64 = 1 << 10;
 /// How many scan steps may be queued at the member, where they delay the messages of peers.
 const MAX_QUEUED_STEPS: usize = 2;
-/// The keys of a step. Smaller steps wake threads more often, and larger ones were no faster.
-const STEP_BYTES: u64 = 256 << 10;
-/// What a list may take for a step or a sort without a reservation: no more than its connection
-/// buffers anyway.
-const UNRESERVED_BYTES: u64 = CHUNK_BYTES as u64;
-/// The memory that a sort reserves for each key, up to the request's limit.
-const SORTED_KEY_BYTES: u64 = 16 << 10;
-/// A sort takes at most this fraction of its pool.
-const SORT_POOL_DIVISOR: u64 = 4;
-/// A sort of up to this many keys needs few passes even without a reservation, and so waits only
-/// briefly for one.
-const MAX_SMALL_SORT_KEYS: u64 = 1_024;
-const SMALL_SORT_TIMEOUT: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub(crate) struct ListBudget {
-    /// Nobody waits for this pool.
     steps: Pool,
-    /// For the keys that neither fit into `steps` nor into a step without a reservation.
     large_keys: Pool,
     sorts: Pool,
     /// The places in the member's queue.
@@ -47,38 +29,45 @@ pub(crate) struct ListBudget {
 impl ListBudget {
     pub(crate) fn new(bytes: u64, max_list_bytes: Option<u64>) -> ListBudget {
         ListBudget {
-            steps: Pool::new(bytes / 2),
-            large_keys: Pool::new(bytes / 4),
-            sorts: Pool::new(bytes / 4),
+            steps: Pool::new(ListPool::Steps.share(bytes)),
+            large_keys: Pool::new(ListPool::LargeKeys.share(bytes)),
+            sorts: Pool::new(ListPool::Sorts.share(bytes)),
             turns: Arc::new(Semaphore::new(MAX_QUEUED_STEPS)),
             max_list_bytes,
         }
     }
 
     /// The bytes for the keys of a step, which suffice for the first one, and their reservation.
-    /// That counts each key twice: it may keep as many other bytes of a disk read alive, or be held
-    /// together with its encoding.
     pub(super) async fn for_step(&self, first_key_bytes: u64) -> (u64, Option<Reservation>) {
-        let bytes = first_key_bytes.max(STEP_BYTES);
-        match self.steps.try_take(2 * bytes) {
-            Some(reservation) => (bytes, Some(reservation)),
-            None if first_key_bytes <= UNRESERVED_BYTES => (UNRESERVED_BYTES, None),
-            None => (first_key_bytes, Some(self.large_keys.take(2 * first_key_bytes).await)),
-        }
+        self.meet(ListClaim::for_step(first_key_bytes)).await
     }
 
-    /// The bytes in which to sort so many keys, and a reservation for twice as many: a list is
-    /// sorted once more while it is measured.
+    /// The bytes in which to sort so many keys, and their reservation.
     pub(super) async fn for_sort(&self, keys: u64) -> (u64, Option<Reservation>) {
-        let wanted = keys.saturating_mul(SORTED_KEY_BYTES);
-        let bytes = wanted.min(self.sorts.bytes() / SORT_POOL_DIVISOR);
-        let reserving = self.sorts.take(2 * bytes);
-        let reservation = match keys {
-            _ if wanted <= UNRESERVED_BYTES => None,
-            ..=MAX_SMALL_SORT_KEYS => timeout(SMALL_SORT_TIMEOUT, reserving).await.ok(),
-            _ => Some(reserving.await),
-        };
-        (if reservation.is_some() { bytes } else { UNRESERVED_BYTES }, reservation)
+        self.meet(ListClaim::for_sort(keys, self.sorts.bytes())).await
+    }
+
+    async fn meet(
+        &self,
+        claims: impl IntoIterator<Item = ListClaim>,
+    ) -> (u64, Option<Reservation>) {
+        for claim in claims {
+            let pool = match claim.pool {
+                ListPool::Steps => &self.steps,
+                ListPool::LargeKeys => &self.large_keys,
+                ListPool::Sorts => &self.sorts,
+            };
+            let bytes = claim.reserved_bytes();
+            let reservation = match claim.wait {
+                Wait::Never => pool.try_take(bytes),
+                Wait::Briefly(ns) => timeout(Duration::from_nanos(ns), pool.take(bytes)).await.ok(),
+                Wait::Forever => Some(pool.take(bytes).await),
+            };
+            if reservation.is_some() {
+                return (claim.bytes, reservation);
+            }
+        }
+        (UNRESERVED_LIST_BYTES, None)
     }
 
     /// Reserves the memory to hold an answer whole, if that much is free.

@@ -14,6 +14,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_member::budgets::UNRESERVED_LIST_BYTES;
 use quorate_member::{Error, Request, ResponseBody};
 use quorate_mvcc::{KeySize, KeyValue, ResponseOp, Scan, ScanPart};
 use quorate_proto::etcdserverpb::ResponseHeader;
@@ -27,7 +28,7 @@ use super::{Api, Caller, PendingRequest, kv_responses};
 use crate::member_channel::Refusal;
 
 /// The size of the chunks that a connection gets. It buffers a few of them outside the budget.
-pub(crate) const CHUNK_BYTES: usize = 64 << 10;
+pub(crate) const CHUNK_BYTES: usize = UNRESERVED_LIST_BYTES as usize;
 /// How long a client may take for the keys of one step while other lists wait for their memory.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a list checks again whether a damaged record is repaired.

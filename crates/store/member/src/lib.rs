@@ -26,9 +26,9 @@
 //! | `member` | [`Member`]: dispatches inputs, applies entries, carries out actions |
 //! | `recovery` | [`Member::start`], and its [`RecoveryPreview`] |
 //! | `backup_and_restore` | reads a backup from a member, and founds a member from one |
-//! | [`budgets`] | what clients may hold: unread answers, logins, idle connections |
+//! | [`budgets`] | what clients may hold: unread answers, lists, uploads, logins, idle connections |
 //! | [`recipes`] | locks and elections, which clients build from several requests |
-//! | [`calls`] | admission, and the calls that are more than one request: locks, logins, status, backups |
+//! | [`calls`] | admission, and the calls that are more than one request: locks, logins, members, status, health, backups |
 
 mod action_queue;
 mod api;

@@ -32,8 +32,6 @@ pub(crate) struct MemberStatus {
     pub(crate) alarms: Vec<Alarm>,
     /// The members of the cluster, by the configuration that is applied.
     pub(crate) members: Vec<KnownMember>,
-    /// The second voter of a single-member cluster, whose addition commits only once it runs.
-    pub(crate) newcomer: Option<KnownMember>,
     /// The member that an uncommitted configuration change adds.
     pub(crate) joining: Option<KnownMember>,
     /// If this member leads, the voter that can take over soonest.
@@ -80,7 +78,6 @@ impl MemberStatus {
             db_size: member.taken_bytes().max(MIN_DB_SIZE),
             alarms: member.cluster_state().alarms().list(None).collect(),
             members: member.members(),
-            newcomer: member.newcomer(),
             joining: member.joining(),
             successor: member.successor(),
             statistics: Statistics::of(member),

@@ -1,16 +1,15 @@
 //! The calls that a member answers from its own state, since an operator needs them most when there
-//! is no quorum: its status, the list of members, and backups.
+//! is no quorum: its status, and backups.
 
 use bytes::Bytes;
 use quorate_auth::Error as AuthError;
 use quorate_mvcc::{RangeRequest, Revision};
 use quorate_raft::{LogIndex, NodeId, Term};
 
-use super::admission::{RETRY_DELAY_NS, deadline, wait_for_leader, wait_for_leader_until};
+use super::admission::{RETRY_DELAY_NS, deadline, request, wait_for_leader, wait_for_leader_until};
 use super::{CallError, CallResult, Cleanup, Driver, Header, Sender};
-use crate::api::alarms::Alarm;
+use crate::api::alarms::{Alarm, AlarmRequest};
 use crate::api::error::Error;
-use crate::api::members::KnownMember;
 use crate::api::request::{Privilege, Request};
 use crate::backup_and_restore::BackupStart;
 use crate::member::Member;
@@ -74,22 +73,6 @@ pub async fn status(driver: &mut impl Driver) -> CallResult<(Header, Status)> {
     .await
 }
 
-/// MemberList, if it need not be linearizable. Until the member has caught up, the header has the
-/// revision 0, which no store has.
-///
-/// # Errors
-/// If the client may not ask, or the member is a learner.
-pub async fn local_members(driver: &mut impl Driver) -> CallResult<(Header, Vec<KnownMember>)> {
-    if driver.readiness().is_learner {
-        return Err(Error::Learner.into());
-    }
-    serve(driver, Privilege::Diagnosis, |member, _| {
-        let members = member.members().into_iter().chain(member.newcomer()).collect();
-        Ok((header(member, member.revision().unwrap_or(Revision(0))), members))
-    })
-    .await
-}
-
 /// Snapshot: begins a backup that has all that was acknowledged before the call. A member that still
 /// follows no leader after the request timeout gives what it has, which may be all that is left of the
 /// cluster.
@@ -120,11 +103,20 @@ pub async fn defragment(driver: &mut impl Driver) -> CallResult<()> {
     driver.free_space(Cleanup::Defragmentation).await
 }
 
+/// Alarm, if it raises or disarms the alarm NONE. As in etcd, that is answered, and has no effect.
+///
+/// # Errors
+/// If the client is no administrator, or a list of the alarms is refused.
+pub async fn change_no_alarm(driver: &mut impl Driver) -> CallResult<Header> {
+    authorize(driver, Privilege::Root).await?;
+    Ok(Header::of(&request(driver, Request::Alarm(AlarmRequest::List(None))).await?))
+}
+
 /// Checks the client's privilege for a call that no request of the member stands for.
 ///
 /// # Errors
 /// If the client lacks it, or the member has not caught up.
-pub async fn authorize(driver: &mut impl Driver, needs: Privilege) -> CallResult<()> {
+pub(super) async fn authorize(driver: &mut impl Driver, needs: Privilege) -> CallResult<()> {
     serve(driver, needs, |_, _| Ok(())).await
 }
 
@@ -133,7 +125,7 @@ pub async fn authorize(driver: &mut impl Driver, needs: Privilege) -> CallResult
 ///
 /// # Errors
 /// The read's refusal, unless that is for a missing login or an alarm.
-pub async fn can_read(driver: &mut impl Driver, serializable: bool) -> CallResult<()> {
+pub(super) async fn can_read(driver: &mut impl Driver, serializable: bool) -> CallResult<()> {
     driver.readiness().check_leader(!serializable)?;
     let key = Bytes::from_static(b"health");
     let range = RangeRequest { key, limit: 1, serializable, ..RangeRequest::default() };
@@ -161,7 +153,7 @@ async fn catch_up(driver: &mut impl Driver) -> CallResult<()> {
 }
 
 /// Serves a client that has the privilege. Works without a quorum, once the member has caught up.
-async fn serve<T: Send + 'static>(
+pub(super) async fn serve<T: Send + 'static>(
     driver: &mut impl Driver,
     needs: Privilege,
     service: Service<T>,
@@ -200,7 +192,7 @@ fn unknown_token(confirmed: CallResult<()>) -> CallError {
     confirmed.err().unwrap_or(Error::Auth(AuthError::InvalidToken).into())
 }
 
-fn header(member: &Member, revision: Revision) -> Header {
+pub(super) fn header(member: &Member, revision: Revision) -> Header {
     let view = member.view();
     Header { member: view.id, term: view.durable.term, revision }
 }

@@ -7,18 +7,25 @@
 //! A driver drops a call whose client has left. Only [`acquire`] has to run to its end.
 
 mod admission;
+mod health;
+mod leases;
 mod locks;
 mod login;
+mod long_reads;
 mod maintenance;
+mod members;
 mod observe;
 mod space_waiters;
+pub mod urls;
 
 pub use admission::{Readiness, admit, request};
+pub use health::{Ailment, Check, Vitals};
+pub use leases::{LiveLease, admit_renewals, revoke_lease, time_to_live};
 pub use locks::{acquire, leader, proclaim, resign, unlock};
 pub use login::{Challenge, Token, authenticate};
-pub use maintenance::{
-    Progress, Status, authorize, backup, can_read, defragment, local_members, status,
-};
+pub use long_reads::ReadPermit;
+pub use maintenance::{Progress, Status, backup, change_no_alarm, defragment, status};
+pub use members::{MemberList, add_member, local_members, members, update_member};
 pub use observe::observe;
 use quorate_mvcc::{Revision, WatchRequest};
 use quorate_raft::{NodeId, Term};

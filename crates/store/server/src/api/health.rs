@@ -1,16 +1,19 @@
-//! gRPC's health service, for load balancers.
+//! gRPC's health service, and the verdicts of the probes over HTTP in etcd's words.
 
 use std::time::Duration;
 
+use quorate_member::AlarmKind;
+use quorate_member::calls::{Ailment, Check, Vitals};
 use quorate_proto::health::health_check_response::ServingStatus;
 use quorate_proto::health::{
     HealthCheckRequest, HealthCheckResponse, HealthListRequest, HealthListResponse,
 };
+use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Api, STATUS_TIMEOUT};
-use crate::member_status::MemberStatus;
+use super::error_codes::from_call;
+use super::{Api, Caller, STATUS_TIMEOUT};
 use crate::net::stubs::health::health_server::Health;
 
 #[derive(Clone, Debug)]
@@ -20,11 +23,33 @@ pub(crate) struct HealthService(pub(crate) Api);
 const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Api {
-    /// The member's status for a health check, which must not wait for a member that hangs.
-    pub(crate) async fn probe_status(&self) -> Result<MemberStatus, String> {
-        match tokio::time::timeout(STATUS_TIMEOUT, self.member_status()).await {
-            Ok(Ok((_, status))) => Ok(status),
-            Ok(Err(refusal)) => Err(Status::from(refusal).message().to_owned()),
+    /// Runs a check of `/livez` or `/readyz`. Returns the reason if it fails.
+    pub(crate) async fn check_health(&self, check: Check) -> Result<(), String> {
+        let vitals = self.vitals().await?;
+        vitals.check(&mut self.driver(Caller::default()), check).await.map_err(describe)
+    }
+
+    /// Answers `/health`. Returns the reason, in etcd's words, if the member is not healthy.
+    pub(crate) async fn health(
+        &self,
+        is_excused: impl Fn(&str) -> bool,
+        serializable: bool,
+    ) -> Result<(), String> {
+        let vitals = self.vitals().await.map_err(|_| "SERVER STOPPED")?;
+        let mut driver = self.driver(Caller::default());
+        let verdict = vitals.health(&mut driver, |alarm| is_excused(name(alarm)), serializable);
+        verdict.await.map_err(|ailment| match ailment {
+            Ailment::Alarm(alarm) => format!("ALARM {}", name(alarm)),
+            Ailment::NoLeader => describe(ailment),
+            _ => format!("RANGE ERROR:{}", describe(ailment)),
+        })
+    }
+
+    /// A health check must not wait for a member that hangs.
+    async fn vitals(&self) -> Result<Vitals, String> {
+        match timeout(STATUS_TIMEOUT, self.member.visit(|member| Vitals::of(member))).await {
+            Ok(Ok(vitals)) => Ok(vitals),
+            Ok(Err(stopped)) => Err(from_call(stopped.into()).message().to_owned()),
             Err(_) => Err("the member does not respond".to_owned()),
         }
     }
@@ -34,10 +59,27 @@ impl Api {
         if !service.is_empty() {
             return ServingStatus::ServiceUnknown;
         }
-        match self.probe_status().await {
-            Ok(status) if !status.is_disk_stalled => ServingStatus::Serving,
+        match self.vitals().await {
+            Ok(vitals) if vitals.is_serving() => ServingStatus::Serving,
             _ => ServingStatus::NotServing,
         }
+    }
+}
+
+fn describe(ailment: Ailment) -> String {
+    match ailment {
+        Ailment::Alarm(alarm) => format!("alarm activated: {}", name(alarm)),
+        Ailment::Learner => "not supported for learner".to_owned(),
+        Ailment::NoLeader => "RAFT NO LEADER".to_owned(),
+        Ailment::DiskStalled => "the disk does not answer".to_owned(),
+        Ailment::Read(error) => from_call(error).message().to_owned(),
+    }
+}
+
+const fn name(alarm: AlarmKind) -> &'static str {
+    match alarm {
+        AlarmKind::NoSpace => "NOSPACE",
+        AlarmKind::Corrupt => "CORRUPT",
     }
 }
 
@@ -77,7 +119,7 @@ impl Health for HealthService {
                     // The client may be gone.
                     let _ = answers.send(Ok(HealthCheckResponse { status: status as i32 })).await;
                 }
-                tokio::time::sleep(WATCH_INTERVAL).await;
+                sleep(WATCH_INTERVAL).await;
             }
         }))
     }

@@ -1,17 +1,16 @@
 //! The Lease service.
 
-use quorate_member::{Error, LeaseRequest, LeaseResponse, Request as MemberRequest, ResponseBody};
-use quorate_mvcc::{Error as StoreError, LeaseId, LeaseRevokeRequest, Ttl};
+use quorate_member::{LeaseRequest, LeaseResponse, Request as MemberRequest, ResponseBody, calls};
+use quorate_mvcc::{LeaseId, Ttl};
 use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Api, Caller, Privilege, renewals, wrong_kind};
+use super::error_codes::from_call;
+use super::{Api, Caller, renewals, wrong_kind};
 use crate::member_channel::Refusal;
 use crate::net::stubs::etcdserverpb::lease_server::Lease;
-
-const LEASE_NOT_FOUND: Refusal = Refusal::Member(Error::Store(StoreError::LeaseNotFound));
 
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseService(pub(crate) Api);
@@ -26,16 +25,6 @@ impl LeaseService {
             (header, ResponseBody::Lease(answer)) => Ok((header, answer)),
             (_, other) => wrong_kind("query about leases", &other),
         }
-    }
-
-    /// Parses a request's lease id. No lease has the id 0, so such a request never reaches the
-    /// member, and the caller's login is checked here.
-    async fn lease_id(&self, caller: &Caller, id: i64) -> Result<Option<LeaseId>, Refusal> {
-        let id = LeaseId::from_wire(id);
-        if id.is_none() {
-            self.0.authorize(caller, Privilege::Login).await?;
-        }
-        Ok(id)
     }
 }
 
@@ -65,13 +54,10 @@ impl Lease for LeaseService {
         request: Request<pb::LeaseRevokeRequest>,
     ) -> Result<Response<pb::LeaseRevokeResponse>, Status> {
         let (metadata, _, revoke) = request.into_parts();
-        let caller = Caller::of(&metadata);
-        let Some(id) = self.lease_id(&caller, revoke.id).await? else {
-            return Err(LEASE_NOT_FOUND.into());
-        };
-        let revoke = LeaseRequest::Revoke(LeaseRevokeRequest { id, grant: None });
-        let (header, _) = self.call(&caller, revoke).await?;
-        Ok(Response::new(pb::LeaseRevokeResponse { header: Some(header) }))
+        let mut driver = self.0.driver(Caller::of(&metadata));
+        let revoked = calls::revoke_lease(&mut driver, LeaseId::from_wire(revoke.id)).await;
+        let header = Some(self.0.header_of(revoked.map_err(from_call)?));
+        Ok(Response::new(pb::LeaseRevokeResponse { header }))
     }
 
     type LeaseKeepAliveStream = ReceiverStream<Result<pb::LeaseKeepAliveResponse, Status>>;
@@ -93,36 +79,15 @@ impl Lease for LeaseService {
         request: Request<pb::LeaseTimeToLiveRequest>,
     ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
         let (metadata, extensions, message) = request.into_parts();
-        let caller = Caller::paying(&metadata, extensions.get());
-        let answer = match self.lease_id(&caller, message.id).await? {
-            None => None,
-            Some(id) => {
-                let query = LeaseRequest::TimeToLive { id, keys: message.keys };
-                match self.call(&caller, query).await {
-                    Err(LEASE_NOT_FOUND) => None,
-                    answer => Some(answer?),
-                }
-            }
-        };
-        let id = message.id;
-        Ok(Response::new(match answer {
-            Some((header, LeaseResponse::TimeToLive { granted, remaining, keys, .. })) => {
-                pb::LeaseTimeToLiveResponse {
-                    header: Some(header),
-                    id,
-                    ttl: remaining.to_wire(),
-                    granted_ttl: granted.to_wire(),
-                    keys,
-                }
-            }
-            Some((_, other)) => unreachable!("a TTL query is answered with {other:?}"),
-            None => pb::LeaseTimeToLiveResponse {
-                header: Some(self.0.member_status().await?.0),
-                id,
-                ttl: -1,
-                ..Default::default()
-            },
-        }))
+        let pb::LeaseTimeToLiveRequest { id, keys } = message;
+        let mut driver = self.0.driver(Caller::paying(&metadata, extensions.get()));
+        let answer = calls::time_to_live(&mut driver, LeaseId::from_wire(id), keys).await;
+        let (header, lease) = answer.map_err(from_call)?;
+        let (ttl, granted_ttl, keys) = lease.map_or((-1, 0, Vec::new()), |lease| {
+            (lease.remaining.to_wire(), lease.granted.to_wire(), lease.keys)
+        });
+        let header = Some(self.0.header_of(header));
+        Ok(Response::new(pb::LeaseTimeToLiveResponse { header, id, ttl, granted_ttl, keys }))
     }
 
     async fn lease_leases(

@@ -1,7 +1,7 @@
 //! The Maintenance service: alarms, the member's status, hashes, backups, and the transfer of
 //! leadership.
 
-use quorate_member::{AlarmRequest, Error, Request as MemberRequest, ResponseBody, alarms, calls};
+use quorate_member::{Error, Request as MemberRequest, ResponseBody, alarms, calls};
 use quorate_mvcc::Revision;
 use quorate_proto::etcdserverpb as pb;
 use quorate_raft::NodeId;
@@ -9,7 +9,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::error_codes::from_call;
-use super::{Api, Caller, Privilege, backup, error_codes, wrong_kind};
+use super::{Api, Caller, backup, error_codes, wrong_kind};
 use crate::ETCD_VERSION;
 use crate::member_status::MIN_DB_SIZE;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
@@ -44,20 +44,18 @@ impl Maintenance for MaintenanceService {
         request: Request<pb::AlarmRequest>,
     ) -> Result<Response<pb::AlarmResponse>, Status> {
         let (metadata, _, message) = request.into_parts();
-        // As in etcd, a request for the alarm NONE is answered, and has no effect.
-        let is_about_none = message.alarm() == pb::AlarmType::None
-            && message.action() != pb::alarm_request::AlarmAction::Get;
-        if is_about_none {
-            self.api.authorize(&Caller::of(&metadata), Privilege::Root).await?;
+        if message.alarm() == pb::AlarmType::None
+            && message.action() != pb::alarm_request::AlarmAction::Get
+        {
+            let mut driver = self.api.driver(Caller::of(&metadata));
+            let header = calls::change_no_alarm(&mut driver).await.map_err(from_call)?;
+            let header = Some(self.api.header_of(header));
+            return Ok(Response::new(pb::AlarmResponse { header, alarms: Vec::new() }));
         }
-        let message = match is_about_none {
-            true => AlarmRequest::List(None),
-            false => alarms::to_request(&message).map_err(error_codes::from_malformed)?,
-        };
+        let message = alarms::to_request(&message).map_err(error_codes::from_malformed)?;
         match self.api.call(&metadata, MemberRequest::Alarm(message)).await? {
             (header, ResponseBody::Alarm { alarms, .. }) => {
-                let alarms = alarms.into_iter().filter(|_| !is_about_none);
-                let alarms = alarms.map(alarms::to_member).collect();
+                let alarms = alarms.into_iter().map(alarms::to_member).collect();
                 Ok(Response::new(pb::AlarmResponse { header: Some(header), alarms }))
             }
             (_, other) => wrong_kind("alarm", &other),

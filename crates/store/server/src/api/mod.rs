@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_member::calls::{self, CallError, Header, Readiness};
-use quorate_member::{Error, Privilege, Request, ResponseBody};
+use quorate_member::{Error, Request, ResponseBody};
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio::sync::mpsc;
 use tokio::sync::watch::Receiver;
@@ -178,7 +178,8 @@ impl Api {
             None => {
                 let api = self.clone();
                 RequestStage::AwaitsLeader(Box::pin(async move {
-                    api.admit(&caller, is_serializable).await?;
+                    let mut driver = api.driver(caller.clone());
+                    calls::admit(&mut driver, is_serializable).await.map_err(to_refusal)?;
                     Ok(api.enqueue(caller, request, scan_sender))
                 }))
             }
@@ -203,10 +204,6 @@ impl Api {
     /// Connects one of the member's [`calls`] to this server.
     fn driver(&self, caller: Caller) -> CallDriver {
         CallDriver::new(self.clone(), caller)
-    }
-
-    async fn admit(&self, caller: &Caller, is_serializable: bool) -> Result<(), Refusal> {
-        calls::admit(&mut self.driver(caller.clone()), is_serializable).await.map_err(to_refusal)
     }
 
     /// Waits until there has been no leader for `leaderless_timeout`.
@@ -268,30 +265,12 @@ impl Api {
         self.member.open_stream(call).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
-    async fn authorize(&self, caller: &Caller, needs: Privilege) -> Result<(), Refusal> {
-        calls::authorize(&mut self.driver(caller.clone()), needs).await.map_err(to_refusal)
-    }
-
-    /// See [`calls::can_read`].
-    pub(crate) async fn can_read(&self, serializable: bool) -> Result<(), String> {
-        let read = calls::can_read(&mut self.driver(Caller::default()), serializable).await;
-        read.map_err(|error| error_codes::from_call(error).message().to_owned())
-    }
-
-    /// The member's state, with a header for answers that do not come from the member. Its
-    /// revision is 0, which no store has, until the member has caught up.
-    pub(crate) async fn member_status(&self) -> Result<(ResponseHeader, MemberStatus), Refusal> {
-        let status = self.member.status().await.map_err(|MemberStopped| Refusal::Stopped)?;
-        let MemberStatus { member, term, revision, .. } = status;
-        Ok((self.header(member.0, term.0, revision.map_or(0, |revision| revision.0)), status))
-    }
-
-    const fn header(&self, member_id: u64, raft_term: u64, revision: i64) -> ResponseHeader {
-        ResponseHeader { cluster_id: self.cluster_id, member_id, revision, raft_term }
+    pub(crate) async fn member_status(&self) -> Result<MemberStatus, MemberStopped> {
+        self.member.status().await
     }
 
     const fn header_of(&self, header: Header) -> ResponseHeader {
-        self.header(header.member.0, header.term.0, header.revision.0)
+        pending_request::to_wire(self.cluster_id, header)
     }
 }
 

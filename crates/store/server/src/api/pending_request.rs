@@ -4,6 +4,7 @@
 
 use std::pin::Pin;
 
+use quorate_member::calls::Header;
 use quorate_member::{Error, Response, ResponseBody};
 use quorate_proto::etcdserverpb::ResponseHeader;
 
@@ -29,7 +30,7 @@ impl PendingRequest {
     pub(crate) async fn answer(self) -> Result<(ResponseHeader, ResponseBody), Refusal> {
         let cluster_id = self.cluster_id;
         let response = self.response().await?;
-        Ok((header_of(cluster_id, &response), response.body))
+        Ok((to_wire(cluster_id, Header::of(&response)), response.body))
     }
 
     /// The member's response, without etcd's header.
@@ -51,12 +52,7 @@ impl PendingRequest {
     }
 }
 
-fn header_of(cluster_id: u64, response: &Response) -> ResponseHeader {
-    let Response { member, term, body } = response;
-    ResponseHeader {
-        cluster_id,
-        member_id: member.0,
-        revision: body.revision().0,
-        raft_term: term.0,
-    }
+pub(super) const fn to_wire(cluster_id: u64, header: Header) -> ResponseHeader {
+    let Header { member, term, revision } = header;
+    ResponseHeader { cluster_id, member_id: member.0, revision: revision.0, raft_term: term.0 }
 }

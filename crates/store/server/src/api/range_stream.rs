@@ -3,17 +3,17 @@
 //! All parts show the same revision. As in etcd, the last part has the header, `more` and `count`.
 //! Joined, the parts equal the answer to the whole range.
 
-use quorate_auth::{AuthRevision, Error as AuthError};
-use quorate_member::{Error, Request, ResponseBody};
+use quorate_member::calls::ReadPermit;
+use quorate_member::{Request, ResponseBody};
 use quorate_mvcc::ScanPart;
 use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::response_op::Response;
 use tokio::sync::mpsc;
 use tonic::Status;
 
+use super::error_codes::from_call;
 use super::large_range::{CHUNK_BYTES, List, ListResponse, PendingList};
 use super::{Api, Caller, STREAM_QUEUE_CAPACITY, kv_responses, wrong_kind};
-use crate::member_channel::Refusal;
 
 type ResponseSender = mpsc::Sender<Result<pb::RangeStreamResponse, Status>>;
 
@@ -25,14 +25,14 @@ pub(super) async fn answer(
     answers: &ResponseSender,
 ) -> Result<(), Status> {
     let request = PendingList::send(api, caller.clone(), range);
-    let mut permitted_at = None;
+    let (mut driver, mut permit) = (api.driver(caller.clone()), ReadPermit::default());
     let last = match request.answer().await? {
         (header, ListResponse::Whole(ResponseBody::Range(range))) => {
             kv_responses::from_range(header, range)
         }
         (_, ListResponse::Whole(other)) => wrong_kind("range", &other),
         (header, ListResponse::Streamed(scan)) => {
-            permitted_at = auth_revision(api).await?;
+            permit = ReadPermit::take(&mut driver).await.map_err(from_call)?;
             let mut list = List::begin(api.clone(), header, scan).await;
             while let Some(parts) = list.next().await? {
                 list.deliver(send_keys(parts, answers)).await?;
@@ -44,17 +44,7 @@ pub(super) async fn answer(
         }
     };
     send(last, answers).await;
-    // As in etcd, the stream ends with an error if the permission may have changed meanwhile.
-    if permitted_at.is_some() && permitted_at != auth_revision(api).await? {
-        return Err(Refusal::Member(Error::Auth(AuthError::OldRevision)).into());
-    }
-    Ok(())
-}
-
-/// `None` while authentication is off.
-async fn auth_revision(api: &Api) -> Result<Option<AuthRevision>, Refusal> {
-    let (_, status) = api.member_status().await?;
-    Ok(status.has_auth.then_some(status.statistics.auth_revision))
+    permit.check(&mut driver).await.map_err(from_call)
 }
 
 async fn send_keys(parts: Vec<ScanPart>, answers: &ResponseSender) {

@@ -8,12 +8,13 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use quorate_member::RenewalResponse;
+use quorate_member::calls::{self, Header};
 use quorate_mvcc::{LeaseId, Ttl};
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use tokio::sync::mpsc;
 use tonic::{Status, Streaming};
 
-use super::{Api, Caller, Privilege};
+use super::{Api, Caller, to_refusal};
 use crate::member_channel::{Refusal, RenewalStream};
 
 /// How many renewals go to the member at once, so that other clients of this thread get their turn.
@@ -93,13 +94,7 @@ async fn forward(
     leases: Vec<Option<LeaseId>>,
     stream: &mut RenewalStream,
 ) -> Result<(), Refusal> {
-    // No lease has the id 0, so the member checks nothing for it.
-    if leases.contains(&None) {
-        api.authorize(caller, Privilege::Login).await?;
-    }
-    if leases.iter().any(Option::is_some) {
-        api.admit(caller, false).await?;
-    }
+    calls::admit_renewals(&mut api.driver(caller.clone()), &leases).await.map_err(to_refusal)?;
     stream.renew(caller.clone().into_token(), leases).await
 }
 
@@ -110,7 +105,7 @@ fn to_client(api: &Api, answer: RenewalResponse) -> LeaseKeepAliveResponse {
         api.metrics.lease_renewed();
     }
     LeaseKeepAliveResponse {
-        header: Some(api.header(member.0, term.0, revision.0)),
+        header: Some(api.header_of(Header { member, term, revision })),
         id: LeaseId::to_wire(lease),
         ttl: ttl.map_or(0, Ttl::to_wire),
     }

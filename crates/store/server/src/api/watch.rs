@@ -7,6 +7,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use quorate_member::calls::Header;
 use quorate_member::{Error, StreamRequest, StreamResponse};
 use quorate_mvcc::{
     CancelReason, ChangeEvent, EventKind, Revision, WatchId, WatchNews, WatchRequest, WatchResponse,
@@ -209,7 +210,7 @@ fn from_response(api: &Api, response: StreamResponse) -> pb::WatchResponse {
     let StreamResponse { member, term, response: WatchResponse { watch, revision, news } } =
         response;
     let mut response = pb::WatchResponse {
-        header: Some(api.header(member.0, term.0, revision.0)),
+        header: Some(api.header_of(Header { member, term, revision })),
         watch_id: watch.0,
         ..Default::default()
     };

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use hyper::StatusCode;
-use quorate_member::AlarmKind;
+use quorate_member::calls::Check;
 use serde_json::json;
 
 use super::gateway::json_response;
@@ -17,14 +17,6 @@ pub(super) enum Probe {
         group: &'static str,
         checks: &'static [Check],
     },
-}
-
-#[derive(Clone, Copy)]
-pub(super) enum Check {
-    DataCorruption,
-    SerializableRead,
-    LinearizableRead,
-    NonLearner,
 }
 
 const GROUPS: &[(&str, &[Check])] = &[
@@ -50,7 +42,7 @@ impl Probe {
         let (group, name) = path.split_once('/').map_or((path, None), |(a, b)| (a, Some(b)));
         let &(group, all) = GROUPS.iter().find(|(known, _)| *known == group)?;
         let checks = match name {
-            Some(name) => std::slice::from_ref(all.iter().find(|check| check.name() == name)?),
+            Some(name) => std::slice::from_ref(all.iter().find(|it| name_of(**it) == name)?),
             None => all,
         };
         Some(Probe::Checks { group, checks })
@@ -58,7 +50,8 @@ impl Probe {
 
     pub(super) async fn answer(self, api: &Api, metrics: &Metrics, query: &str) -> Response {
         let Probe::Checks { group, checks } = self else {
-            let result = health(api, query).await;
+            let serializable = values(query, "serializable").next() == Some("true");
+            let result = api.health(|alarm| excludes(query, alarm), serializable).await;
             metrics.health().probed(result.is_ok());
             let code =
                 if result.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
@@ -66,13 +59,13 @@ impl Probe {
             return json_response(code, json!({ "health": health, "reason": reason }).to_string());
         };
         let (mut report, mut all_passed) = (String::new(), true);
-        for check in checks.iter().filter(|check| !excludes(query, check.name())) {
-            let result = check.run(api).await;
-            metrics.health().checked(group, check.name(), result.is_ok());
+        for check in checks.iter().copied().filter(|check| !excludes(query, name_of(*check))) {
+            let result = api.check_health(check).await;
+            metrics.health().checked(group, name_of(check), result.is_ok());
             all_passed &= result.is_ok();
             report += &match result {
-                Ok(()) => format!("[+]{} ok\n", check.name()),
-                Err(why) => format!("[-]{} failed: {why}\n", check.name()),
+                Ok(()) => format!("[+]{} ok\n", name_of(check)),
+                Err(why) => format!("[-]{} failed: {why}\n", name_of(check)),
             };
         }
         match all_passed {
@@ -84,54 +77,13 @@ impl Probe {
     }
 }
 
-impl Check {
-    const fn name(self) -> &'static str {
-        match self {
-            Check::DataCorruption => "data_corruption",
-            Check::SerializableRead => "serializable_read",
-            Check::LinearizableRead => "linearizable_read",
-            Check::NonLearner => "non_learner",
-        }
+const fn name_of(check: Check) -> &'static str {
+    match check {
+        Check::DataCorruption => "data_corruption",
+        Check::SerializableRead => "serializable_read",
+        Check::LinearizableRead => "linearizable_read",
+        Check::NonLearner => "non_learner",
     }
-
-    /// Returns the reason if the check fails.
-    async fn run(self, api: &Api) -> Result<(), String> {
-        let status = api.probe_status().await?;
-        let is_corrupt = status.alarms.iter().any(|alarm| alarm.kind == AlarmKind::Corrupt);
-        match self {
-            Check::DataCorruption if is_corrupt => Err("alarm activated: CORRUPT".to_owned()),
-            Check::NonLearner if status.is_learner => Err("not supported for learner".to_owned()),
-            Check::DataCorruption | Check::NonLearner => Ok(()),
-            // A read from memory would still succeed.
-            _ if status.is_disk_stalled => Err("the disk does not answer".to_owned()),
-            // Liveness probes run this check. A member that has started reads nothing until it has
-            // heard of a leader, and another restart would not help it.
-            Check::SerializableRead if status.revision.is_none() => Ok(()),
-            Check::SerializableRead => api.can_read(true).await,
-            Check::LinearizableRead => api.can_read(false).await,
-        }
-    }
-}
-
-/// Returns the reason, in etcd's words, if the member is not healthy.
-async fn health(api: &Api, query: &str) -> Result<(), String> {
-    let status = api.probe_status().await.map_err(|_| "SERVER STOPPED")?;
-    let mut alarms = status.alarms.iter().map(|alarm| match alarm.kind {
-        AlarmKind::NoSpace => "NOSPACE",
-        AlarmKind::Corrupt => "CORRUPT",
-    });
-    if let Some(alarm) = alarms.find(|alarm| !excludes(query, alarm)) {
-        return Err(format!("ALARM {alarm}"));
-    }
-    let check = match values(query, "serializable").next() {
-        Some("true") => Check::SerializableRead,
-        // A stalled member has no leader while it hands over, but the cause to name is its disk.
-        _ if status.leader.is_none() && !status.is_disk_stalled => {
-            return Err("RAFT NO LEADER".to_owned());
-        }
-        _ => Check::LinearizableRead,
-    };
-    check.run(api).await.map_err(|why| format!("RANGE ERROR:{why}"))
 }
 
 /// The values that a query has for a parameter.

@@ -92,12 +92,11 @@ impl Http {
     /// Whether the client's certificate would log it in over gRPC. As in etcd, the gateway refuses
     /// such a client rather than treat it as another user.
     async fn expects_login_by_certificate(&self, client: &Client) -> bool {
-        client.user.is_named()
-            && self.api.member_status().await.is_ok_and(|(_, status)| status.has_auth)
+        client.user.is_named() && self.api.member_status().await.is_ok_and(|status| status.has_auth)
     }
 
     async fn scrape(&self, in_gzip: bool) -> Option<Response> {
-        let (_, status) = self.api.member_status().await.ok()?;
+        let status = self.api.member_status().await.ok()?;
         let kind = [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
         let text = self.metrics.render(&status, self.quota_bytes);
         Some(match in_gzip {
@@ -111,7 +110,7 @@ impl Http {
 
     /// `/debug/vars`: etcd's variables, without those about Go's runtime and the command line.
     async fn variables(&self) -> Option<Response> {
-        let (_, status) = self.api.member_status().await.ok()?;
+        let status = self.api.member_status().await.ok()?;
         let id = |id: Option<NodeId>| format!("{:x}", id.map_or(0, |id| id.0));
         let state = match status.role {
             Role::Leader => "StateLeader",

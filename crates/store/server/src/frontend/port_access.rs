@@ -3,11 +3,11 @@
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
 use hyper::http::uri::Authority;
 use hyper::{Request, Response, StatusCode, Version};
+use quorate_member::calls::urls::Host;
 use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::gateway;
-use crate::options::Host;
 use crate::settings::{PortKind, Settings};
 
 /// The rules of one port.

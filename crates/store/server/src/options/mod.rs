@@ -1,6 +1,5 @@
 //! The options of a server, and their validation.
 
-mod address;
 mod auth_tokens;
 mod url;
 
@@ -15,7 +14,6 @@ use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_raft::NodeId;
 
 use crate::ids;
-pub(crate) use address::Host;
 pub use auth_tokens::{LoginTokens, SignedTokens};
 pub(crate) use url::SocketAddress;
 pub use url::Url;

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 
+use quorate_member::calls::urls::Host;
 use tokio::task::JoinSet;
 
 use super::x509::Certificate;
 use crate::mutex::lock;
-use crate::options::Host;
 
 /// The member's own source address, and the hosts of its peers.
 #[derive(Debug)]

@@ -11,11 +11,10 @@ use quorate_oracle::consensus::Slot;
 use quorate_oracle::consensus::quorum::Members;
 use quorate_oracle::disk_layout::directory;
 use quorate_raft::{LogIndex, Term};
-use quorate_vfs::MemDisk;
 
 use super::engine_adapter::Cluster;
 use super::intact_entries::IntactEntries;
-use super::member_progress::running;
+use super::member_progress::{disk, running};
 use crate::invariants::last_of;
 
 /// Whether damage explains why the cluster has not recovered.
@@ -109,8 +108,4 @@ fn has_lost_a_record(world: &World<Cluster>, node: NodeId, member: &Member) -> b
             DamagedPart::Record { change: Some(change), .. } => !has_copy(change),
             _ => false,
         })
-}
-
-fn disk(world: &World<Cluster>, node: NodeId) -> &MemDisk {
-    world.view().disk(node).expect("a member has a disk")
 }

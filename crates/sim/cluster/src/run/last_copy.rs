@@ -10,6 +10,7 @@ use quorate_vfs::{MemDisk, ReadDisk};
 
 use super::Stopped;
 use super::engine_adapter::Cluster;
+use super::member_progress::disk;
 use crate::schedule::LastCopy;
 
 /// A checksum can repair one flipped bit.
@@ -58,8 +59,4 @@ fn copies(disk: &MemDisk, record: &[u8]) -> Vec<Exposed> {
         Some(Exposed { file, bytes: at..at + record.len() as u64 })
     };
     exposed(disk, FileKind::Store).into_iter().filter_map(find).collect()
-}
-
-fn disk(world: &World<Cluster>, node: NodeId) -> &MemDisk {
-    world.view().disk(node).expect("a member has a disk")
 }

@@ -4,6 +4,7 @@ use quorate_engine::{NodeId, World};
 use quorate_member::{Attributes, Member};
 use quorate_oracle::symptom::Symptom;
 use quorate_raft::{LogIndex, NodeId as RaftId, Role};
+use quorate_vfs::MemDisk;
 
 use super::engine_adapter::Cluster;
 use crate::nodes::member_settings::attributes;
@@ -12,6 +13,11 @@ use crate::nodes::{ClusterNode, to_node, to_raft_id};
 /// The running members, also those outside the group.
 pub(super) fn running(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
     world.view().running().filter_map(|(id, node)| Some((id, &node.as_member()?.member)))
+}
+
+/// A member's disk, whether it runs or not.
+pub(super) fn disk(world: &World<Cluster>, node: NodeId) -> &MemDisk {
+    world.view().disk(node).expect("a member has a disk")
 }
 
 /// The leader with the highest term, which alone can still commit.

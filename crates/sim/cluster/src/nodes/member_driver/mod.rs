@@ -2,38 +2,37 @@
 //!
 //! It executes the member's outputs, and records each step's [`Activity`] for the invariants.
 
+mod activity;
+mod recording;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_engine::{
-    Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId, WorldTime,
-};
+use quorate_engine::{Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
 use quorate_member::{
-    Alarm, AlarmKind, BatchId, DiskQueue, Error, HaltReason, Input as MemberInput, LeaseResponse,
-    Member, OpenStreams, Output, PeerMessage, Privilege, Reader, Recovery, RecoveryError,
-    RenewalRequest, Request, RequestToken, Response, ResponseBody, StreamRequest, StreamResponse,
-    Ticket, Time, Timer,
+    Alarm, AlarmKind, BatchId, DiskQueue, Error, Input as MemberInput, Member, OpenStreams, Output,
+    PeerMessage, Reader, RecoveryError, RenewalRequest, Request, RequestToken, StreamRequest, Time,
+    Timer,
 };
-use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
-use quorate_oracle::etcd_model::{Kind, Route};
+use quorate_mvcc::{OpenError, Revision, StreamId};
 use quorate_oracle::raft_to_spec_messages;
-use quorate_raft::{Body, LogIndex, NodeId as RaftId, Role, Term};
-use quorate_spec::trace::{self, Detail, ServerId};
-use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath};
+use quorate_raft::{LogIndex, NodeId as RaftId, Term};
+use quorate_spec::trace;
+use quorate_vfs::{Disk, DiskError, DiskOp};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
 
+pub(crate) use self::activity::{Activity, Answer, Call, Reply, SentAppend};
 use super::backup_reader::BackupReader;
-use super::call_frames::{CallFrame, Outcome};
+use super::call_frames::CallFrame;
 use super::call_history::CallHistory;
-use super::calls::{CALLS_TIMER, CallId, CallInput, CallTurn, Calls, CallsStep};
+use super::calls::{CALLS_TIMER, CallId, CallInput, Calls, CallsStep};
 use super::coverage_marks::Milestones;
-use super::member_disk::{MemberDisk, Waits, is_housekeeping, is_read_timer};
+use super::member_disk::{MemberDisk, is_housekeeping, is_read_timer};
 use super::message::{Io, Message, mark_if};
 use super::renewal_streams::{RenewalStreams, renewed_by};
 use super::watch_streams::Streams;
 use super::{NodeKind, fault_triggers, member_settings, planted_mistakes};
-use crate::check_exceptions::Exception;
 use crate::schedule::{BudgetPlan, Mistake, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
@@ -92,173 +91,6 @@ enum Origin {
     /// A client, and its number for the request.
     Client(NodeId, u32),
     Call(CallId),
-}
-
-/// A member's inputs and outputs in one step.
-#[derive(Debug, Default)]
-pub(crate) struct Activity {
-    /// Nanoseconds elapsed on the member's clock. A fault that sets the clock back has no effect.
-    pub(crate) now: u64,
-    /// The last reading of the clock.
-    pub(crate) reading: u64,
-    /// The work done, by the store's meter.
-    pub(crate) work: u64,
-    /// The timer with which the step began.
-    pub(crate) timer: Option<Timer>,
-    /// The work whose reads began the step.
-    pub(crate) reader: Option<Reader>,
-    /// The request with which the step began.
-    pub(crate) call: Option<Arc<Call>>,
-    /// The turn that a client's call has had.
-    pub(crate) call_turn: Option<Box<CallTurn>>,
-    /// The clients that the budget has evicted, and for how long each has had unread answers.
-    pub(crate) evictions: Vec<(NodeId, Nanos)>,
-    /// The Raft message with which the step began.
-    pub(crate) received: Option<trace::ServerEvent>,
-    /// The Raft messages sent, with their receivers.
-    pub(crate) sent: Vec<(ServerId, trace::Message)>,
-    /// Those of `sent` that carry entries.
-    pub(crate) sent_appends: Vec<SentAppend>,
-    /// The other fields of `received`, and of each of `sent`.
-    pub(crate) details: (Detail, Vec<Detail>),
-    /// The forwarded change or transfer with which the step began.
-    pub(crate) asked: Option<(RaftId, Term, Ticket)>,
-    /// The leader's refusal of a forwarded request with which the step began.
-    pub(crate) refusal: Option<Error>,
-    /// The messages sent about clients' requests, which followers pass on to their leader.
-    pub(crate) forwarded: Vec<PeerMessage>,
-    /// The successful answers to clients.
-    pub(crate) answers: Vec<Answer>,
-    /// The revisions of the reads that began in this step and end in a later one.
-    pub(crate) scans_begun: Vec<Revision>,
-    /// All answers to clients.
-    pub(crate) replies: Vec<Reply>,
-    pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
-    pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
-    /// The batch submitted to the log's queue.
-    pub(crate) submitted: Option<BatchId>,
-    /// An operation in that batch that does not extend the log.
-    pub(crate) housekeeping_in_log: Option<DiskOp>,
-    /// The queue whose batch began the step.
-    pub(crate) completed: Option<DiskQueue>,
-    /// The entry for which the member has asked its driver to read.
-    pub(crate) reads_for_entry: Option<LogIndex>,
-    /// The reads that the member has made itself.
-    pub(crate) waits: Waits,
-    /// Whether it made them while it repaired its store without peers.
-    pub(crate) is_about_damage: bool,
-    /// The first log entry that changed.
-    pub(crate) changed_from: Option<LogIndex>,
-    /// Whether a disk batch failed. Its writes may or may not be on the disk.
-    pub(crate) batch_failed: bool,
-    /// Why the member halts after this step.
-    pub(crate) halted: Option<HaltReason>,
-    /// The snapshots that the member found damaged at its start.
-    pub(crate) unreadable: Vec<DiskPath>,
-    /// Whether the member repaired its log at its start.
-    pub(crate) repaired_log: bool,
-    /// The member's report of its start, in that step.
-    pub(crate) recovery: Option<Box<Recovery>>,
-}
-
-/// An Append message with at least one entry.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SentAppend {
-    /// The receiver's node index.
-    pub(crate) to: usize,
-    pub(crate) entries: usize,
-    /// The size of the entries' payloads.
-    pub(crate) bytes: u64,
-}
-
-/// A successful answer to a client.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) is_linearizable_read: bool,
-    pub(crate) term: Term,
-    pub(crate) revision: i64,
-    /// The last index that the member had applied when it answered.
-    pub(crate) applied: LogIndex,
-    /// The last index acknowledged to any client when the request arrived.
-    pub(crate) acknowledged: LogIndex,
-    /// Whether this ends a read in several steps, whose revision was checked when it began.
-    pub(crate) ends_scan: bool,
-}
-
-/// A client's request, and the member's condition when it arrived.
-#[derive(Debug)]
-pub(crate) struct Call {
-    pub(crate) request: Request,
-    pub(crate) route: Route,
-    /// Whether it is a renewal on a stream, whose answer may be ahead of what the member has applied.
-    pub(crate) is_streamed: bool,
-    /// `None` for the requests of a login, which need no credential.
-    pub(crate) credential: Option<String>,
-    /// The last index acknowledged to any client.
-    pub(crate) acknowledged: LogIndex,
-    pub(crate) applied: LogIndex,
-    pub(crate) is_caught_up: bool,
-    /// The member's clock, in nanoseconds.
-    pub(crate) time: u64,
-    pub(crate) world_time: WorldTime,
-    /// The length of the member's queues.
-    pub(crate) waiting: usize,
-    /// Whether the member's store exceeded the quota.
-    pub(crate) is_full: bool,
-    /// Whether a server would allow the sender a status and a backup: see [`Member::authorize`].
-    pub(crate) authorized: [Option<Result<(), Error>>; 2],
-}
-
-/// An answer, and the request that it is for.
-#[derive(Debug)]
-pub(crate) struct Reply {
-    pub(crate) call: Arc<Call>,
-    pub(crate) result: Result<Response, Error>,
-}
-
-impl Activity {
-    /// The request with which the step began.
-    pub(crate) fn request(&self) -> Option<&Request> {
-        self.call.as_ref().map(|call| &call.request)
-    }
-
-    pub(crate) fn began_with(&self, call: &Arc<Call>) -> bool {
-        self.call.as_ref().is_some_and(|arrived| Arc::ptr_eq(arrived, call))
-    }
-
-    pub(crate) fn clear(&mut self) {
-        self.work = 0;
-        self.timer = None;
-        self.reader = None;
-        self.call = None;
-        self.call_turn = None;
-        self.evictions.clear();
-        self.received = None;
-        self.sent.clear();
-        self.sent_appends.clear();
-        self.details.0 = Detail::None;
-        self.details.1.clear();
-        self.forwarded.clear();
-        self.asked = None;
-        self.refusal = None;
-        self.repaired_log = false;
-        self.answers.clear();
-        self.scans_begun.clear();
-        self.replies.clear();
-        self.watch_responses.clear();
-        self.watch_requests.clear();
-        self.submitted = None;
-        self.housekeeping_in_log = None;
-        self.completed = None;
-        self.reads_for_entry = None;
-        self.waits = Waits::default();
-        self.is_about_damage = false;
-        self.changed_from = None;
-        self.batch_failed = false;
-        self.halted = None;
-        self.unreadable.clear();
-        self.recovery = None;
-    }
 }
 
 pub(crate) fn to_raft_id(node: NodeId) -> RaftId {
@@ -501,30 +333,6 @@ impl MemberNode {
         }
     }
 
-    /// A status shows all that was acknowledged before the member's start, and a backup all that was
-    /// before its call.
-    fn note_outcome(&mut self, turn: &CallTurn, outcome: &Outcome, io: &mut Io<'_>) {
-        let applied = self.member.applied();
-        let at_start = self.acknowledged_at_start.expect("the call was an input");
-        let (header, acknowledged) = match outcome {
-            Outcome::Backup(header, _) if turn.is_late && applied < turn.arrival.acknowledged => {
-                io.mark(Exception::BackupWithoutQuorum.mark());
-                (header, at_start)
-            }
-            Outcome::Backup(header, _) => (header, turn.arrival.acknowledged),
-            Outcome::Status(header, _) => (header, at_start),
-            _ => return,
-        };
-        self.activity.answers.push(Answer {
-            is_linearizable_read: true,
-            term: header.term,
-            revision: header.revision.0,
-            applied,
-            acknowledged,
-            ends_scan: false,
-        });
-    }
-
     /// The first counter, queue or slot that is not empty, and what it holds.
     pub(crate) fn leftover(&self) -> Option<(&'static str, usize)> {
         let watches = self.streams.count() + self.calls.streams();
@@ -603,33 +411,6 @@ impl MemberNode {
     fn delay(&self, io: &Io<'_>) -> Nanos {
         let now = Nanos::from_nanos(io.recorded_at().0);
         self.background_delay.min(self.schedule.phases.heal_at.saturating_sub(now))
-    }
-
-    fn call(
-        &mut self,
-        request: &Request,
-        credential: Option<String>,
-        acknowledged: LogIndex,
-        io: &Io<'_>,
-    ) -> Arc<Call> {
-        let credential = credential.filter(|_| !super::login::is_login(request));
-        // Only a credential that a server vouches for can be looked up without renewing it.
-        let vouched = credential.as_deref().filter(|it| it.starts_with('\0'));
-        Arc::new(Call {
-            authorized: [Privilege::Login, Privilege::Root]
-                .map(|needs| self.member.authorize(Some(vouched?), needs)),
-            request: request.clone(),
-            route: Route::of(request),
-            is_streamed: renewed_by(request).is_some(),
-            credential,
-            acknowledged,
-            applied: self.member.applied(),
-            is_caught_up: self.member.is_caught_up(),
-            time: self.activity.now,
-            world_time: WorldTime::from_nanos(io.recorded_at().0),
-            waiting: self.member.waiting(),
-            is_full: self.is_full(),
-        })
     }
 
     fn handle_outputs(&mut self, io: &mut Io<'_>) {
@@ -747,98 +528,6 @@ impl MemberNode {
                 operations.iter().find(|operation| is_housekeeping(operation)).cloned();
         }
         self.disk.submit(queue, batch, operations, io);
-    }
-
-    fn note_scans(&mut self) {
-        for (token, revision) in self.member.scans() {
-            let pending = self.pending.get_mut(&token).expect("a scan is not answered yet");
-            if pending.scan.is_none_or(|(known, _)| known != revision) {
-                pending.scan = Some((revision, self.member.applied()));
-                self.activity.scans_begun.push(revision);
-            }
-        }
-    }
-
-    /// Records an outgoing Raft message in the activity.
-    fn note_message(&mut self, message: &PeerMessage) {
-        let message = match message {
-            PeerMessage::Raft { message, .. } => message,
-            PeerMessage::Store { .. } => return,
-            other => return self.activity.forwarded.push(other.clone()),
-        };
-        let (activity, to) = (&mut self.activity, to_node(message.to));
-        let (sent, detail) = raft_to_spec_messages::to_trace(message);
-        activity.sent.push((to.0, sent));
-        activity.details.1.push(detail);
-        if let Body::Append { entries, .. } = &message.body
-            && !entries.is_empty()
-        {
-            let bytes = entries.iter().map(|entry| u64::from(entry.size)).sum();
-            activity.sent_appends.push(SentAppend {
-                to: to.index(),
-                entries: entries.len(),
-                bytes,
-            });
-        }
-    }
-
-    fn note_answer(&mut self, pending: &PendingRequest, response: &Response, io: &mut Io<'_>) {
-        let view = self.member.view();
-        if let ResponseBody::Lease(LeaseResponse::KeptAlive { .. }) = response.body {
-            let leads = view.role == Role::Leader;
-            io.mark(if leads { "lease-renewed" } else { "lease-renewed-at-follower" });
-        }
-        // A transfer's answer says nothing about the store, and a hash has its starting revision.
-        if matches!(Kind::of(&pending.call.request), Kind::MoveLeader | Kind::Hash) {
-            return;
-        }
-        let (is_linearizable_read, mark) = match pending.call.route {
-            Route::Log | Route::Consensus => (false, "write-acknowledged"),
-            Route::Lessor if pending.call.is_streamed => (false, "renewal-streamed"),
-            Route::Linearizable | Route::Lessor => (true, "linearizable-read"),
-            Route::Serializable => (false, "serializable-read"),
-        };
-        io.mark(mark);
-        if is_linearizable_read {
-            let at_once = self.activity.began_with(&pending.call);
-            if view.leader != Some(view.id) {
-                io.mark("linearizable-read-at-follower");
-            } else if at_once && view.configuration.voters.len() > 1 {
-                io.mark("lease-read");
-            }
-        }
-        let scan = pending.scan.filter(|(revision, _)| *revision == response.body.revision());
-        if let Some((revision, _)) = scan {
-            let store = self.member.store();
-            io.mark("read-in-steps");
-            if store.revision() > revision {
-                io.mark("read-in-steps-across-write");
-            }
-            if store.compact_revision() > revision {
-                io.mark("read-in-steps-across-compaction");
-            }
-        }
-        self.activity.answers.push(Answer {
-            is_linearizable_read,
-            term: response.term,
-            revision: response.body.revision().0,
-            applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
-            acknowledged: pending.call.acknowledged,
-            ends_scan: scan.is_some(),
-        });
-    }
-
-    fn note_watch_response(&mut self, stream: StreamId, reply: &StreamResponse) {
-        let applied = self.member.applied();
-        self.activity.answers.push(Answer {
-            is_linearizable_read: false,
-            term: reply.term,
-            revision: reply.response.revision.0,
-            applied,
-            acknowledged: LogIndex::ZERO,
-            ends_scan: false,
-        });
-        self.activity.watch_responses.push((stream, reply.response.clone()));
     }
 
     pub(crate) fn describe(&self) -> Value {

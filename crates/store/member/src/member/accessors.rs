@@ -133,11 +133,12 @@ impl Member {
         self.core.state.is_caught_up()
     }
 
-    /// Whether the member learns the tokens of the logins that it applies. It does not while they may
-    /// be old.
+    /// Whether the member learns the tokens of the logins that it applies at `now` on its own clock. It
+    /// does not while they may be old.
     #[must_use]
-    pub fn learns_tokens(&self) -> bool {
-        self.requests.token_freshness.learns_tokens()
+    pub fn learns_tokens(&self, now: Time) -> bool {
+        let (Ok(now) | Err(now)) = self.elapsed.clone().at(now);
+        self.requests.token_freshness.learns_tokens(&self.core.config, now)
     }
 
     /// The bytes that wait for the disk, not counting the store's write buffer.

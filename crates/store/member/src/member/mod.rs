@@ -193,7 +193,7 @@ impl Member {
         };
         member.outputs.push_back(Output::SetTimer(Timer::Upkeep));
         member.carry_out_effects(LogIndex::ZERO, &[], None);
-        member.requests.reads.push(Read::CatchUp);
+        member.requests.reads.push(Read::CatchUp(member.core.now));
         // A learner may know of entries that this member has forgotten.
         let consensus = &member.core.consensus;
         if consensus.raft.may_stand_at_start() && consensus.repair_peers().is_empty() {
@@ -585,7 +585,6 @@ impl Member {
         let is_loading = self.snapshot_loader.is_advancing(&self.core);
         self.disk_stall.update(&self.core, &self.snapshots, is_loading);
         self.admission.update(&self.core);
-        self.requests.token_freshness.update(&self.core);
     }
 
     fn apply_and_answer(&mut self, disk: &dyn Disk) {

@@ -221,7 +221,7 @@ impl Member {
         let (budget, mut blocked) = (self.core.budget(), Vec::new());
         for read in self.take_ready_reads() {
             match read {
-                Read::CatchUp => {}
+                Read::CatchUp(_) => {}
                 read if !self.core.state.is_caught_up() => self.requests.reads.hold(read),
                 read if waits_for_long_write(&read, &self.core.state) => {
                     self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
@@ -279,9 +279,11 @@ impl Member {
     fn take_ready_reads(&mut self) -> Vec<Read> {
         let Member { core, requests, actions, .. } = self;
         let mut ready = requests.reads.ready(core.state.applied);
-        if ready.iter().any(|read| matches!(read, Read::CatchUp)) {
+        if let Some(&Read::CatchUp(asked_at)) =
+            ready.iter().find(|read| matches!(read, Read::CatchUp(_)))
+        {
             core.state.gate.open();
-            requests.token_freshness.caught_up(core.now);
+            requests.token_freshness.caught_up(asked_at);
             self.peer_logs.update_expectation(core);
             requests.reads.release_held();
             ready.extend(requests.reads.ready(core.state.applied));
@@ -395,7 +397,7 @@ fn waits_for_long_write(read: &Read, state: &AppliedState) -> bool {
             Read::Client(client) => {
                 needs_permission() && matches!(client.request, Request::Lease(_))
             }
-            Read::CatchUp => false,
+            Read::CatchUp(_) => false,
         }
 }
 

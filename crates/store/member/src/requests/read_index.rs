@@ -21,8 +21,9 @@ pub(crate) enum Read {
     Lease(LeaseQuery),
     /// A client's lease query, with the leader's answer.
     LeaseAnswered(LeaseQuery, Option<LeaseState>),
-    /// The member itself, after its start and after a long time out of step.
-    CatchUp,
+    /// The member itself, at its start and [from time to time](super::token_freshness). Its read index
+    /// covers all that was committed before this time.
+    CatchUp(Time),
 }
 
 impl Read {
@@ -161,7 +162,12 @@ impl Reads {
     /// Confirms all reads that arrived before the request `id`.
     pub(crate) fn confirm(&mut self, id: ReadId, index: LogIndex) {
         let Some(position) = self.sent.iter().position(|sent| sent.id == id) else { return };
-        let served = self.sent.drain(..=position).flat_map(|sent| sent.reads).collect();
+        let asked_at = self.sent[position].at;
+        let served = self.sent.drain(..=position).flat_map(|sent| sent.reads).map(|read| match read {
+            Read::CatchUp(_) => Read::CatchUp(asked_at),
+            other => other,
+        });
+        let served = served.collect();
         self.confirmed.push((index, served));
         self.forget_answered();
         self.release_bulk_renewals();
@@ -206,7 +212,7 @@ impl Reads {
         let confirmed = self.confirmed.iter().flat_map(|(_, reads)| reads);
         self.unsent.iter().chain(sent).chain(confirmed).filter_map(|read| match read {
             Read::Lease(query) | Read::LeaseAnswered(query, _) => Some(query),
-            Read::Client(_) | Read::CatchUp => None,
+            Read::Client(_) | Read::CatchUp(_) => None,
         })
     }
 
@@ -253,10 +259,10 @@ mod tests {
     fn a_late_answer_confirms_the_earlier_reads_while_its_request_is_remembered() {
         for retries in [MAX_READ_INDEX_REQUESTS - 1, MAX_READ_INDEX_REQUESTS] {
             let mut reads = Reads::new(0);
-            reads.push(Read::CatchUp);
+            reads.push(Read::CatchUp(Time(0)));
             let first = reads.next_request(Time(0)).expect("a read waits");
             let retry = |_| {
-                reads.push(Read::CatchUp);
+                reads.push(Read::CatchUp(Time(0)));
                 reads.retry(Time(0), Time(0)).expect("there is no answer")
             };
             let later: Vec<_> = (0..retries).map(retry).collect();
@@ -272,14 +278,14 @@ mod tests {
     #[test]
     fn a_burst_of_reads_that_wait_for_one_index_adds_one_group_to_each_step() {
         let mut reads = Reads::new(0);
-        (0..100).for_each(|_| reads.push_confirmed(LogIndex(1), Read::CatchUp));
+        (0..100).for_each(|_| reads.push_confirmed(LogIndex(1), Read::CatchUp(Time(0))));
         assert_eq!((reads.len(), reads.confirmed.len()), (100, 1));
     }
 
     #[test]
     fn only_the_last_request_is_repeated_when_it_is_dropped() {
         let mut reads = Reads::new(0);
-        reads.push(Read::CatchUp);
+        reads.push(Read::CatchUp(Time(0)));
         let first = reads.next_request(Time(0)).expect("a read waits");
         let second = reads.retry(Time(5), Time(0)).expect("there is no answer");
         reads.dropped(first);

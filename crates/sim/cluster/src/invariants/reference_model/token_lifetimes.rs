@@ -47,7 +47,7 @@ impl TokenLifetimes {
         if change.booted || !change.after.is_caught_up {
             self.replayed_to = change.after.applied;
         }
-        let learns = change.before.learns_tokens && change.after.learns_tokens;
+        let learns = change.activity.learns_tokens == Some(true);
         if change.booted || change.restored() {
             return self.known.clear();
         } else if model.last_login <= change.before.applied || !learns {

@@ -94,7 +94,6 @@ pub(crate) struct State {
     /// The member is in doubt, since its disk may have lost acknowledged entries.
     pub(crate) abstains: bool,
     pub(crate) is_caught_up: bool,
-    pub(crate) learns_tokens: bool,
     /// How often the member has fetched a peer's store since it started.
     pub(crate) fetched: u64,
 }
@@ -185,7 +184,6 @@ impl Default for State {
             snapshot: LogIndex::ZERO,
             abstains: false,
             is_caught_up: false,
-            learns_tokens: false,
             fetched: 0,
         }
     }
@@ -205,7 +203,6 @@ impl State {
             snapshot: view.snapshot.index,
             abstains: view.abstains,
             is_caught_up: member.is_caught_up(),
-            learns_tokens: member.learns_tokens(),
             fetched: member.health().fetched,
         }
     }

@@ -25,6 +25,8 @@ pub(crate) struct Activity {
     pub(crate) reading: u64,
     /// The work done, by the store's meter.
     pub(crate) work: u64,
+    /// Whether the member took the logins that it had not applied before the step for recent ones.
+    pub(crate) learns_tokens: Option<bool>,
     /// The timer with which the step began.
     pub(crate) timer: Option<Timer>,
     /// The work whose reads began the step.
@@ -150,6 +152,7 @@ impl Activity {
 
     pub(crate) fn clear(&mut self) {
         self.work = 0;
+        self.learns_tokens = None;
         self.timer = None;
         self.reader = None;
         self.call = None;

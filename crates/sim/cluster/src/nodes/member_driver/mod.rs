@@ -366,6 +366,7 @@ impl MemberNode {
         if let MemberInput::Timer(timer) = input {
             self.activity.timer = Some(timer);
         }
+        self.activity.learns_tokens.get_or_insert(self.member.learns_tokens(now));
         self.monitor.note_input(now, &input, &self.member);
         if let MemberInput::Request { token, credential, request } = &input
             && let Some(lease) = renewed_by(request)

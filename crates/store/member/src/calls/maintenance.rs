@@ -80,10 +80,7 @@ pub async fn status(driver: &mut impl Driver) -> CallResult<(Header, Status)> {
 /// # Errors
 /// If the client is no administrator, or the member has not caught up.
 pub async fn backup(driver: &mut impl Driver) -> CallResult<(Header, BackupStart)> {
-    let confirmed = catch_up(driver).await;
-    if confirmed != Err(Error::TimedOut.into()) || driver.readiness().has_leader {
-        confirmed?;
-    }
+    let confirmed = catch_up_unless_alone(driver).await?;
     let begun = try_to_serve(driver, Privilege::Root, |member, token| {
         let start = member.begin_backup(token)?;
         Ok((header(member, start.history.through()), start))
@@ -98,8 +95,11 @@ pub async fn backup(driver: &mut impl Driver) -> CallResult<(Header, BackupStart
 /// If the client is no administrator, or the member has not caught up.
 pub async fn defragment(driver: &mut impl Driver) -> CallResult<()> {
     authorize(driver, Privilege::Root).await?;
-    // This member has to apply any compaction that another one has acknowledged.
-    let _ = can_read(driver, false).await;
+    // This member has to apply any compaction that another one has acknowledged. Without a leader it
+    // frees what it can.
+    if driver.readiness().has_leader {
+        let _ = catch_up_unless_alone(driver).await?;
+    }
     driver.free_space(Cleanup::Defragmentation).await
 }
 
@@ -135,6 +135,14 @@ pub(super) async fn can_read(driver: &mut impl Driver, serializable: bool) -> Ca
         }
         Err(error) => Err(error),
     }
+}
+
+/// Like [`catch_up`]. The inner error is that of a member which has no leader after the request
+/// timeout, and may go on with what it has.
+async fn catch_up_unless_alone(driver: &mut impl Driver) -> CallResult<CallResult<()>> {
+    let confirmed = catch_up(driver).await;
+    let is_alone = confirmed == Err(Error::TimedOut.into()) && !driver.readiness().has_leader;
+    if is_alone { Ok(confirmed) } else { confirmed.map(Ok) }
 }
 
 /// Waits until the member has applied all that was committed before. An operator needs a backup most

@@ -13,7 +13,7 @@ use crate::{Error, in_parallel};
 
 /// One process gets this many schedules, which take a few seconds.
 const RUNS_PER_PROCESS: usize = 25;
-/// The drills get this many times the seeds, since 15 components share them.
+/// The drills get this many times the seeds, since 18 components share them.
 const DRILLS_FACTOR: u64 = 3;
 const MAX_CPU_S: u64 = 300;
 /// The worth of a place that only one run reaches. It sets the precision, since worths are integers.

@@ -47,10 +47,6 @@ pub fn component_names() -> impl Iterator<Item = &'static str> {
     COMPONENTS.iter().map(|component| component.name)
 }
 
-pub(crate) fn component_of_turn(turn: u64) -> &'static str {
-    COMPONENTS[(turn % COMPONENTS.len() as u64) as usize].name
-}
-
 pub(crate) fn check_component(name: &str) -> Result<(), String> {
     if component_names().any(|known| known == name) {
         return Ok(());

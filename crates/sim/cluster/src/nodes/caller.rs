@@ -10,7 +10,7 @@ use std::sync::Arc;
 use quorate_auth::Error as AuthError;
 use quorate_engine::{Input, NodeId, TimerId};
 use quorate_member::Error;
-use quorate_member::calls::{CallError, CallResult};
+use quorate_member::calls::{CallError, CallResult, Token};
 use serde_json::{Value as Json, json};
 
 use super::SharedState;
@@ -132,7 +132,7 @@ impl CallerNode {
 
     fn take_answer(&mut self, answer: CallResult<Outcome>, io: &mut Io<'_>) {
         match answer {
-            Ok(Outcome::Token(_, token)) => {
+            Ok(Outcome::Token(_, Token::Issued(token))) => {
                 io.mark("login-served");
                 self.token = Some(token);
             }

@@ -33,6 +33,8 @@ const COMPONENTS: u32 = 6;
 const SEEDS_BY_SCENARIO: u32 = 7;
 const DELAYS_AND_AFTERMATH: u32 = 8;
 
+/// How many components took turns in the formats 6 to 8.
+const COMPONENT_COUNT: usize = 15;
 /// The share of the runs of format 8 whose disks are like those of earlier formats.
 const PLAIN_DISKS_SHARE: u32 = 100_000;
 
@@ -85,7 +87,7 @@ fn translate(schedule: &mut Schedule) -> Result<(), String> {
     let (seed, first_turn) = (NoiseSeed(seed_of(schedule.seed)), seed_of(Seed(0)));
     odds_of(format, seed).draw(seed, schedule);
     if format >= COMPONENTS {
-        schedule.take_turn_of_components(first_turn);
+        schedule.take_turn_among(COMPONENT_COUNT, first_turn);
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use super::{
     Aftermath, Delays, DiskDelays, DiskPart, HungDisk, LimitsPlan, Outsider, Schedule, StepsPlan,
     Tuning,
 };
-use crate::component_drills::component_of_turn;
+use crate::component_drills::component_names;
 
 const HALF: u32 = 500_000;
 const BACKGROUND_DELAY: Within<Nanos> = Within::new(Nanos::from_millis(5), Nanos::from_millis(160));
@@ -90,8 +90,14 @@ impl Schedule {
     /// campaign has them all. `first` is the turn of seed 0.
     #[doc(hidden)]
     pub fn take_turn_of_components(&mut self, first: u64) {
-        let component = component_of_turn(first.wrapping_add(self.seed.0));
-        self.component = (self.phases.drills > 0).then(|| component.to_owned());
+        self.take_turn_among(component_names().count(), first);
+    }
+
+    /// The same among the first `count` components.
+    pub(super) fn take_turn_among(&mut self, count: usize, first: u64) {
+        let turn = first.wrapping_add(self.seed.0) % count as u64;
+        let component = component_names().nth(turn as usize).filter(|_| self.phases.drills > 0);
+        self.component = component.map(str::to_owned);
     }
 }
 

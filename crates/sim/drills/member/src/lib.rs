@@ -32,9 +32,18 @@
 //!   disk hands over. The history that is retained is bounded.
 //! - `server` (ServesItsDriver): What the server asks of a member is right: backups, logins,
 //!   permissions, counters and the lists of peers.
+//! - `calls`, `locks` (ServesCalls): A call waits or fails only with a cause, and tells the truth.
+//!   A lock has one holder, who keeps it, and nobody else stays in its queue. No token lives long
+//!   after its TTL.
+//! - `budgets` (SharesFairly): Unread answers, logins and connections stay within their budgets. A
+//!   client waits, is refused or is evicted only when those are used up, and the greedy one first.
 //!
 //! Only quorate's own tests and simulator use this crate, and its API may change with any release.
 
+mod budgets;
+#[doc(hidden)]
+pub mod call_task;
+mod calls;
 mod clients;
 mod damage;
 mod harness;
@@ -44,7 +53,7 @@ mod server;
 
 use quorate_drill_kit::Component;
 
-/// A schedule of the formats 6 to 8 finds its component by its place here.
+/// A new one goes last: a schedule of the formats 6 to 8 finds its component by its place here.
 pub const COMPONENTS: &[Component] = &[
     clients::LEASES,
     clients::REQUESTS,
@@ -61,4 +70,7 @@ pub const COMPONENTS: &[Component] = &[
     quorate_mvcc_drills::STORE_MEMORY,
     quorate_wal_drills::COMPONENT,
     quorate_mvcc_drills::WATCHES,
+    budgets::COMPONENT,
+    calls::CALLS,
+    calls::LOCKS,
 ];

@@ -23,6 +23,7 @@ pub use auth::ROOT;
 pub use members::Members;
 use quorate_auth::{
     AuthRevision, Error as AuthError, Identity, Request as AuthRequest, Response as AuthResponse,
+    passwords,
 };
 use quorate_member::{Alarm, AlarmRequest, Error, Request, ResponseBody};
 use quorate_mvcc::{ChangeEvent, KeyValue, Revision};
@@ -93,6 +94,30 @@ impl Model {
         at: Revision,
     ) -> impl Iterator<Item = &'a KeyValue> {
         self.history.keys(range, at)
+    }
+
+    /// The keys under the name of a lock or an election at a revision, the oldest first.
+    pub fn queue(&self, name: &[u8], at: Revision) -> Vec<&KeyValue> {
+        let [first, end] = [b"/", b"0"].map(|next| [name, next].concat());
+        let mut keys = Vec::from_iter(self.keys((&first, &end), at));
+        keys.sort_by_key(|kv| kv.create_revision);
+        keys
+    }
+
+    /// Whether a user can log in with this password after an entry.
+    pub fn has_password(&self, user: &str, password: &str, at: LogIndex) -> bool {
+        let request = Request::Auth(AuthRequest::Password { name: user.to_owned() });
+        match self.answer(at, &request) {
+            Ok(ResponseBody::Auth { response: AuthResponse::Password { hash, .. }, .. }) => {
+                hash.is_some_and(|hash| passwords::verify(password, &hash))
+            }
+            _ => false,
+        }
+    }
+
+    /// The state after the last entry.
+    pub fn present(&self) -> &State {
+        self.state(self.last_index())
     }
 
     /// Appends an entry without effect.

@@ -232,7 +232,7 @@ impl Member {
         }
         match request {
             Request::Auth(auth) => {
-                let is_recent = 
+                let is_recent =
                     is_awaited || requests.token_freshness.learns_tokens(&core.config, core.now);
                 let logins = (is_recent.then_some(&mut requests.tokens), core.now);
                 Ok(core.state.apply_auth(identity, auth, index, logins).map_err(Error::from))

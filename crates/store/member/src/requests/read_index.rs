@@ -163,10 +163,11 @@ impl Reads {
     pub(crate) fn confirm(&mut self, id: ReadId, index: LogIndex) {
         let Some(position) = self.sent.iter().position(|sent| sent.id == id) else { return };
         let asked_at = self.sent[position].at;
-        let served = self.sent.drain(..=position).flat_map(|sent| sent.reads).map(|read| match read {
-            Read::CatchUp(_) => Read::CatchUp(asked_at),
-            other => other,
-        });
+        let served =
+            self.sent.drain(..=position).flat_map(|sent| sent.reads).map(|read| match read {
+                Read::CatchUp(_) => Read::CatchUp(asked_at),
+                other => other,
+            });
         let served = served.collect();
         self.confirmed.push((index, served));
         self.forget_answered();

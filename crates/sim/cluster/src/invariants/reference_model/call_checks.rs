@@ -5,13 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
-use quorate_auth::{
-    Error as AuthError, Request as AuthRequest, Response as AuthResponse, passwords,
-};
-use quorate_member::calls::{CallError, Header, Sender, Status};
-use quorate_member::{Error, KnownMember, Member, MembersRequest, Request, ResponseBody};
-use quorate_mvcc::{KeyValue, Revision};
+use quorate_auth::Error as AuthError;
+use quorate_member::calls::{CallError, Header, Sender, Status, Token};
+use quorate_member::{Error, KnownMember, Member, Request};
+use quorate_mvcc::Revision;
 use quorate_oracle::symptom::Symptom;
 use quorate_raft::LogIndex;
 
@@ -27,15 +24,6 @@ fn require(holds: bool, case: &str, turn: &CallTurn, what: impl FnOnce() -> Stri
     let wrong =
         || Symptom::new(&format!("{case}/{method}"), format!("serves {method}, and {}", what()));
     holds.then_some(()).ok_or_else(wrong)
-}
-
-/// A request that needs the same rights as a call which has none of its own.
-fn same_rights(method: &Method) -> Option<Request> {
-    match method {
-        Method::Status | Method::Members => Some(Request::Members(MembersRequest::List)),
-        Method::Backup | Method::Defragment => Some(Request::Hash),
-        _ => None,
-    }
 }
 
 impl AsDocumented {
@@ -80,8 +68,8 @@ impl AsDocumented {
             return Ok(());
         };
         if let Some(at) = turn.conduct.cleaned_up {
-            let before = self.queue(name, Revision(at.0 - 1));
-            let deleted = before.iter().find(|kv| kv.lease == Some(*lease));
+            let before = self.model.queue(name, Revision(at.0 - 1));
+            let deleted = before.iter().find(|kv| kv.lease == *lease);
             let is_own = deleted.map(|kv| kv.mod_revision) == turn.conduct.last_write;
             require(is_own, "place-taken-away", turn, || {
                 format!("deletes at revision {at} a key that another call has taken over")
@@ -90,17 +78,9 @@ impl AsDocumented {
         if !(turn.has_ended && turn.conduct.was_left_waiting && turn.conduct.refusal.is_none()) {
             return Ok(());
         }
-        let queue = self.queue(name, self.model.state(applied).revision);
+        let queue = self.model.queue(name, self.model.state(applied).revision);
         let has_left = queue.iter().all(|kv| Some(kv.mod_revision) != turn.conduct.last_write);
         require(has_left, "place-left-behind", turn, || "keeps its key after it has ended".into())
-    }
-
-    /// The keys under a name, the oldest first.
-    fn queue(&self, name: &Bytes, at: Revision) -> Vec<KeyValue> {
-        let [first, end] = [b"/", b"0"].map(|next| [&name[..], next].concat());
-        let mut keys = Vec::from_iter(self.model.keys((&first, &end), at).cloned());
-        keys.sort_by_key(|kv| kv.create_revision);
-        keys
     }
 
     fn admit_call(&self, turn: &CallTurn, like: &Request, at: LogIndex) -> Result<(), Error> {
@@ -111,7 +91,7 @@ impl AsDocumented {
     /// The rights count that are in force when the member answers, or begins to defragment.
     fn check_rights(&self, turn: &CallTurn, applied: LogIndex) -> Verdict {
         let method = &turn.arrival.invocation.method;
-        let Some(like) = same_rights(method) else { return Ok(()) };
+        let Some(like) = method.same_rights() else { return Ok(()) };
         let first = if let Method::Defragment = method { turn.arrival.applied } else { applied };
         let is_permitted =
             window(first, applied).any(|at| self.admit_call(turn, &like, at).is_ok());
@@ -125,21 +105,22 @@ impl AsDocumented {
         expect("wrong-member", "in a header", outcome.header().map_or(id, |it| it.member), id)?;
         match (&turn.arrival.invocation.method, outcome) {
             (Method::Acquire { name, lease, .. }, Outcome::Acquired(header, place)) => {
-                let first = self.queue(name, header.revision).into_iter().next();
-                let holder = first.map(|kv| (kv.key, kv.create_revision, kv.lease));
-                let granted = Some((place.key.clone(), place.revision, Some(*lease)));
+                let first = self.model.queue(name, header.revision).into_iter().next();
+                let holder = first.map(|kv| (kv.key.clone(), kv.create_revision, kv.lease));
+                let granted = Some((place.key.clone(), place.revision, *lease));
                 expect("wrong-holder", "granted a name to", granted, holder)
             }
             (Method::Leader(name) | Method::Observe(name), Outcome::Leader(header, kv)) => {
                 let mut revisions = (kv.mod_revision.0..=header.revision.0).rev().map(Revision);
-                let has_led = revisions.any(|at| self.queue(name, at).first() == Some(kv));
+                let has_led = revisions.any(|at| self.model.queue(name, at).first() == Some(&kv));
                 require(has_led, "wrong-leader", turn, || {
                     format!("tells of {kv:?}, which has not led")
                 })
             }
-            (Method::LogIn { user, password }, Outcome::Token(_, token)) => {
+            (Method::LogIn { user, password }, Outcome::Token(_, Token::Issued(token))) => {
                 let login = self.model.tokens.get(token).filter(|(_, login)| login.user == *user);
-                let is_right = login.is_some_and(|(at, _)| self.has_password(user, password, *at));
+                let is_right =
+                    login.is_some_and(|(at, _)| self.model.has_password(user, password, *at));
                 require(is_right, "wrong-login", turn, || format!("gives {user} the token {token}"))
             }
             (_, Outcome::Status(header, status)) => self.check_status(*header, status, member),
@@ -147,18 +128,6 @@ impl AsDocumented {
             (_, Outcome::Backup(header, backup)) => self.check_backup(*header, backup, member),
             // Their last request has been judged.
             _ => Ok(()),
-        }
-    }
-
-    fn has_password(&self, user: &str, password: &str, at: LogIndex) -> bool {
-        self.hash_of(user, at).is_some_and(|hash| passwords::verify(password, &hash))
-    }
-
-    fn hash_of(&self, user: &str, at: LogIndex) -> Option<String> {
-        let request = Request::Auth(AuthRequest::Password { name: user.to_owned() });
-        match self.model.answer(at, &request).ok()? {
-            ResponseBody::Auth { response: AuthResponse::Password { hash, .. }, .. } => hash,
-            other => unreachable!("a password is answered with {other:?}"),
         }
     }
 
@@ -222,10 +191,8 @@ impl AsDocumented {
             (Error::NotCaughtUp, _) => !member.is_caught_up(),
             (Error::TooManyRequests, Method::List(_) | Method::LogIn { .. }) => true,
             (Error::Auth(AuthError::AuthenticationFailed), Method::LogIn { user, password }) => {
-                let hashes = window(turn.arrival.applied, applied).map(|at| self.hash_of(user, at));
-                let is_wrong =
-                    |hash: Option<String>| hash.is_none_or(|it| !passwords::verify(password, &it));
-                BTreeSet::from_iter(hashes).into_iter().any(is_wrong)
+                window(turn.arrival.applied, applied)
+                    .any(|at| !self.model.has_password(user, password, at))
             }
             // The member has to wait for the entry that has issued the token.
             (Error::Auth(AuthError::InvalidToken), _) if lacks_token => false,
@@ -236,7 +203,8 @@ impl AsDocumented {
                         || self.model.identify(applied, Some(token)).is_err()
                 })
             }
-            (_, method) => same_rights(method)
+            (_, method) => method
+                .same_rights()
                 .is_some_and(|like| self.admit_call(turn, &like, applied) == Err(refusal)),
         }
     }

@@ -4,7 +4,6 @@
 //! own, so faults come between any two, and the invariants judge its requests like any client's.
 
 mod accounts;
-mod task;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -15,11 +14,11 @@ use quorate_member::calls::{CallError, CallResult, Readiness, Sender, SpaceWaite
 use quorate_member::{
     Config, Error, Member, Request, Response, ResponseBody, StreamRequest, StreamResponse, Time,
 };
+use quorate_member_drills::call_task::{Need, Task};
 use quorate_mvcc::{HistoryReader, Revision, StreamId};
 use quorate_raft::LogIndex;
 
 use self::accounts::{Accounts, Decision};
-use self::task::{Need, Task};
 use super::call_frames::{CallFrame, Invocation, Method, Outcome};
 use super::message::{Io, Message};
 use crate::schedule::BudgetPlan;
@@ -174,7 +173,9 @@ impl Calls {
         self.read_clock(io);
         self.next += 1;
         let call = CallId(self.next);
-        let task = Task::new(&invocation, format!("{client}c{id}"), self.request_timeout_ns);
+        let nonce = Some(format!("{client}c{id}"));
+        let method = invocation.method.clone();
+        let task = Task::new(method, invocation.needs_leader, nonce, self.request_timeout_ns);
         let leaves_at = Some(Time(self.now.0 + invocation.noticed_after.as_nanos()));
         let applied = member.applied();
         let arrival = Arrival { invocation, client, id, at: self.now, acknowledged, applied };

@@ -480,7 +480,7 @@ impl LockerNode {
         let campaigns = self.campaigns() != switches;
         let value = if campaigns { self.value_of_write(0) } else { Bytes::new() };
         self.state = match self.uses_service() {
-            true => TurnState::Calling(Method::Acquire { name, lease: id, value }),
+            true => TurnState::Calling(Method::Acquire { name, lease: Some(id), value }),
             false if campaigns => TurnState::Acquiring(Acquisition::campaign(name, id, value)),
             false => TurnState::Acquiring(Acquisition::lock(name, id)),
         };

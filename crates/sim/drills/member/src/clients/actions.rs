@@ -10,9 +10,10 @@ use quorate_mvcc::{StreamId, WatchId};
 use quorate_vfs::{Disk, ReadDisk};
 
 use super::facts::{TICK, is_issued_after};
-use super::judged_cluster::{Fault, JudgedCluster, Traffic};
+use super::judged_cluster::{Fault, JudgedCluster};
 use super::requests;
 use super::streams::MIN_WAITING_PER_STREAM;
+use crate::harness::Traffic;
 use crate::harness::{Judged, compact, describe, id_of, node_of, revoke, sender};
 
 /// More credit than a stream's responses ever take.
@@ -88,7 +89,7 @@ impl Turn<'_> {
             Action::LogIn => requests::login(drill, model),
             Action::ChangeAuth => requests::auth_change(drill, model),
             Action::ToggleAlarm => requests::toggle_alarm(model),
-            Action::Compact => compact(requests::present(model).revision),
+            Action::Compact => compact(model.present().revision),
             Action::Transfer => {
                 Request::TransferLeadership(id_of(drill.below(judged.judges.len() as u64) as usize))
             }

@@ -7,7 +7,8 @@ use quorate_mvcc::{Error as StoreError, KeyValue, ResponseOp};
 use quorate_oracle::etcd_model::{Kind, Outcome, Route};
 use quorate_raft::{LogIndex, Term};
 
-use super::facts::{ClientDrillStep, Logged, is_issued_after};
+use super::facts::{ClientDrillStep, is_issued_after};
+use crate::harness::Logged;
 use crate::harness::{describe, sender};
 
 /// Several times what a key takes in an answer's memory besides its name and value.

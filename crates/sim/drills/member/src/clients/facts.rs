@@ -1,15 +1,10 @@
 //! What the checks know besides a member's step: the committed log with the model's outcomes.
 
-use prost::Message as _;
-use quorate_auth::{AuthRevision, Identity};
 use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::require;
-use quorate_member::{EntryKind, Error, Member, Request};
-use quorate_oracle::etcd_model::{Model, Outcome};
-use quorate_proto::etcdserverpb::InternalRaftRequest;
-use quorate_raft::{LogIndex, NodeId};
+use quorate_raft::LogIndex;
 
-use crate::harness::{SECOND, State};
+use crate::harness::{CommittedLog, Logged, SECOND, State};
 
 /// The interval of the members' periodic tasks.
 pub(super) const TICK: u64 = SECOND / 4;
@@ -65,58 +60,6 @@ impl ClientDrillStep<'_> {
     /// The member's states from an entry on, the newest first.
     pub(super) fn states_from(&self, first: LogIndex) -> impl Iterator<Item = LogIndex> + use<> {
         (first.0..=self.after.applied.0).rev().map(LogIndex)
-    }
-}
-
-pub(super) struct CommittedLog {
-    pub(super) model: Model,
-    pub(super) entries: Vec<Logged>,
-}
-
-pub(super) struct Logged {
-    pub(super) index: LogIndex,
-    /// The member that a client has asked; `None` for a member's own request.
-    pub(super) asked: Option<NodeId>,
-    pub(super) sender: Option<Identity>,
-    pub(super) request: Request,
-    pub(super) outcome: Outcome,
-}
-
-impl CommittedLog {
-    /// Feeds the model with the entries that this member is the first to apply.
-    pub(super) fn follow(&mut self, member: &Member) {
-        while self.model.last_index() < member.applied() {
-            let index = self.model.last_index().next();
-            let entry = member.entry(index).expect("the first to apply an entry still has it");
-            if entry.kind == EntryKind::Change {
-                self.model.reconfigure(member.view().configuration.clone(), &[]);
-                continue;
-            }
-            let Some(request) = entry.request() else {
-                self.model.skip();
-                continue;
-            };
-            let decoded = InternalRaftRequest::decode(entry.payload.clone()).ok();
-            let header = decoded.and_then(|it| it.header).expect("a request has a header");
-            let revision = AuthRevision(header.auth_revision);
-            let asked = (revision.0 != u64::MAX).then_some(NodeId(header.requester_member_id));
-            let sender = (revision.0 > 0).then_some(Identity { user: header.username, revision });
-            let outcome = self.model.apply(sender.as_ref(), &request);
-            self.entries.push(Logged { index, asked, sender, request, outcome });
-        }
-    }
-
-    pub(super) fn has_auth(&self, at: LogIndex) -> bool {
-        self.model.state(at).auth.enabled
-    }
-
-    pub(super) fn admit(
-        &self,
-        at: LogIndex,
-        credential: Option<&str>,
-        request: &Request,
-    ) -> Result<(), Error> {
-        self.model.admit(at, self.model.identify(at, credential)?.as_ref(), request)
     }
 }
 

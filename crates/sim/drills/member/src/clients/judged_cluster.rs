@@ -7,16 +7,17 @@ use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::require;
 use quorate_member::{LeaseMessage, LeaseRequest, PeerMessage, Request, Timer};
 use quorate_mvcc::LeaseId;
-use quorate_oracle::etcd_model::{Kind, Model, Route};
-use quorate_raft::{Body, LogIndex};
+use quorate_oracle::etcd_model::{Kind, Route};
+use quorate_raft::LogIndex;
 
 use super::answers::Call;
 use super::calls::Calls;
-use super::facts::{ClientDrillStep, CommittedLog, Facts, TICK};
+use super::facts::{ClientDrillStep, Facts, TICK};
 use super::lease_times::LeaseTimes;
-use super::requests::present;
 use super::streams::Streams;
-use crate::harness::{Cluster, Judged, Record, SECOND, State, describe, node_of};
+use crate::harness::{
+    Cluster, CommittedLog, Judged, Record, SECOND, State, Traffic, describe, node_of,
+};
 
 /// Time for many elections, retries and repairs.
 const MAX_RECOVERY: u64 = 60 * SECOND;
@@ -54,39 +55,6 @@ pub(super) enum Fault {
     Loss(Traffic),
 }
 
-/// Some of a member's messages.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Traffic {
-    All,
-    /// The entries that it is sent, and the acknowledgements of its own.
-    Entries,
-    /// The messages about clients' requests that it sends, or is sent.
-    RequestsOut,
-    RequestsIn,
-}
-
-impl Traffic {
-    pub(super) fn includes(self, node: usize, message: &PeerMessage) -> bool {
-        let is_out = node_of(message.from()) == node;
-        let is_in = node_of(message.to()) == node;
-        let body = if let PeerMessage::Raft { message, .. } = message {
-            Some(&message.body)
-        } else {
-            None
-        };
-        let is_request =
-            matches!(body, None | Some(Body::ReadIndex { .. } | Body::ReadIndexReply { .. }));
-        match self {
-            Traffic::All => is_in || is_out,
-            Traffic::Entries => {
-                is_in && matches!(body, Some(Body::Append { .. } | Body::AppendReply { .. }))
-            }
-            Traffic::RequestsOut => is_out && is_request,
-            Traffic::RequestsIn => is_in && is_request,
-        }
-    }
-}
-
 impl JudgedCluster {
     pub(super) fn new(
         mut cluster: Cluster,
@@ -99,7 +67,7 @@ impl JudgedCluster {
         JudgedCluster {
             judges: cluster.nodes.iter().map(|_| Judges::default()).collect(),
             cluster,
-            log: CommittedLog { model: Model::new(), entries: Vec::new() },
+            log: CommittedLog::new(),
             faults: Vec::new(),
             step_limit,
             rotten: None,
@@ -237,7 +205,7 @@ impl Judged for JudgedCluster {
         if !self.is_at_rest() {
             return Ok(());
         }
-        let has_alarm = !present(&self.log.model).alarms.is_empty();
+        let has_alarm = !self.log.model.present().alarms.is_empty();
         for (node, Judges { calls, streams, state, .. }) in self.judges.iter().enumerate() {
             let may_wait = |call: &Call| match call.route {
                 Route::Log => call.may_be_skipped || call.lost_in == Some(state.term),
@@ -317,7 +285,7 @@ impl Judged for JudgedCluster {
 }
 
 fn calls_for_retry(step: &ClientDrillStep<'_>) -> bool {
-    let has_alarm = || !present(&step.facts.log.model).alarms.is_empty();
+    let has_alarm = || !step.facts.log.model.present().alarms.is_empty();
     let is_turned_away = match step.received() {
         // It may wait until the alarm ends, and is repeated all that time.
         Some(PeerMessage::Lease { message: LeaseMessage::Ask { renews: true, .. }, .. })

@@ -1,4 +1,4 @@
-//! Drills how members serve clients: writers, readers, watchers, holders of leases, and lockers.
+//! Drills how members serve clients: writers, readers, watchers, and holders of leases.
 //!
 //! One or three members get requests while the drill holds their disks or their long work, and delays,
 //! reorders or drops their messages. Both components run all checks, and differ in their workloads.
@@ -18,7 +18,6 @@
 //! | `forwarding` | Repeated and invalid writes of peers, and requests that wait through an election. |
 //! | `limits` | The largest request, the slowest reader, and many or long leases. |
 //! | `long_work` | Lists, hashes, deletes, watches and compactions under a steady load. |
-//! | `recipes` | Locks and elections. |
 
 mod actions;
 mod answers;
@@ -31,7 +30,6 @@ mod lease_times;
 mod limits;
 mod long_work;
 mod overlaps;
-mod recipes;
 mod requests;
 mod streams;
 
@@ -63,10 +61,9 @@ pub(super) const REQUESTS: Component = Component {
 
 pub(super) const LEASES: Component = Component {
     name: "leases",
-    run: |drill| match drill.below(16) {
+    run: |drill| match drill.below(14) {
         0 => limits::many_leases(drill),
-        1 | 2 => recipes::run(drill),
-        3 | 4 => crowded_streams::run(drill),
+        1 | 2 => crowded_streams::run(drill),
         _ => run(drill, true),
     },
     ..REQUESTS

@@ -7,8 +7,9 @@ use quorate_mvcc::StreamId;
 
 use super::actions::{Action, Feature, Turn};
 use super::facts::TICK;
-use super::judged_cluster::{Fault, Traffic};
+use super::judged_cluster::Fault;
 use super::requests;
+use crate::harness::Traffic;
 use crate::harness::{Judged, SECOND, describe, get, grant, id_of, put, revoke};
 
 pub(super) fn provoke(turn: &mut Turn<'_>, feature: Feature, favours_leases: bool) -> Checked {

@@ -17,17 +17,13 @@ use crate::harness::{USER, grant, id_of, revoke, txn};
 pub(super) const KEYS: u64 = 24;
 const MAX_VALUE_BYTES: u64 = 200;
 
-pub(super) fn present(model: &Model) -> &State {
-    model.state(model.last_index())
-}
-
 pub(super) fn root() -> Option<String> {
     Some(vouched(ROOT, None))
 }
 
 /// Mostly a valid credential, and often the newest token, which some member may not know yet.
 pub(super) fn credential(drill: &mut Drill, model: &Model) -> Option<String> {
-    if present(model).auth.revision() == model.state(LogIndex::ZERO).auth.revision() {
+    if model.present().auth.revision() == model.state(LogIndex::ZERO).auth.revision() {
         return None;
     }
     if model.tokens.is_empty() {
@@ -83,7 +79,7 @@ pub(super) fn read(drill: &mut Drill, model: &Model) -> Request {
         _ => RangeRequest { key: key(drill.within(0..=KEYS)), ..RangeRequest::default() },
     };
     range.serializable = drill.one_in(2);
-    let State { compacted, revision, .. } = *present(model);
+    let State { compacted, revision, .. } = *model.present();
     if drill.one_in(if compacted.0 > 0 { 2 } else { 6 }) {
         let boundary = drill.pick(&[Revision(compacted.0 - 1), compacted, revision]);
         range.revision = Some(Revision(drill.around(boundary.0.max(2) as u64) as i64));
@@ -130,7 +126,7 @@ pub(super) fn watch(drill: &mut Drill, known: Revision) -> WatchRequest {
 }
 
 pub(super) fn login(drill: &mut Drill, model: &Model) -> Request {
-    let checked = present(model).auth.revision();
+    let checked = model.present().auth.revision();
     Request::Auth(Auth::Authenticate {
         name: drill.pick(&[ROOT, USER]).into(),
         checked,
@@ -141,7 +137,7 @@ pub(super) fn login(drill: &mut Drill, model: &Model) -> Request {
 pub(super) fn auth_change(drill: &mut Drill, model: &Model) -> Request {
     let first = Bytes::from_static(&[0]);
     Request::Auth(match drill.within(0..=5) {
-        _ if !present(model).auth.enabled => Auth::Enable,
+        _ if !model.present().auth.enabled => Auth::Enable,
         0 => Auth::Disable,
         1 => Auth::UserRevokeRole { name: USER.into(), role: USER.into() },
         4 => Auth::UserGrantRole { name: USER.into(), role: USER.into() },
@@ -157,7 +153,7 @@ pub(super) fn auth_change(drill: &mut Drill, model: &Model) -> Request {
 /// Raises or ends the alarm that refuses everything, expiries too.
 pub(super) fn toggle_alarm(model: &Model) -> Request {
     let alarm = Alarm { member: id_of(0), kind: AlarmKind::Corrupt };
-    Request::Alarm(if present(model).alarms.is_empty() {
+    Request::Alarm(if model.present().alarms.is_empty() {
         AlarmRequest::Activate(alarm)
     } else {
         AlarmRequest::Disarm(alarm)

@@ -2,7 +2,8 @@
 //!
 //! Messages and disk batches take no time, and each timer fires exactly when it is due. So every
 //! delay is the member's own, or one that the drill has made. An output waits in a queue until the
-//! drill carries it out, singly or with [`Cluster::settle`]. Only reads are done at once, and
+//! drill carries it out, singly or with [`Cluster::settle`]. Only reads are done at once, unless
+//! they hang, and
 //! count as a part of the step that has asked for them. Members are addressed by their index.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -56,6 +57,8 @@ pub(crate) struct Node {
     pub(crate) is_disk_held: bool,
     /// See [`Cluster::hang_store`].
     is_store_hung: bool,
+    /// See [`Cluster::hang_reads`].
+    are_reads_hung: bool,
     /// Whose reads its last step has had.
     pub(crate) readers: Vec<Reader>,
     /// Whether [`Cluster::step`] drops all messages from and to it.
@@ -164,6 +167,7 @@ impl Cluster {
             held_timers: Vec::new(),
             is_disk_held: false,
             is_store_hung: false,
+            are_reads_hung: false,
             readers: Vec::new(),
             is_isolated: false,
             halted: None,
@@ -201,12 +205,18 @@ impl Cluster {
         node.member = None;
         node.batches.clear();
         node.is_store_hung = false;
+        node.are_reads_hung = false;
         node.timers.clear();
     }
 
     /// From now on until it is killed, a member's disk completes only the batches of its log.
     pub(crate) fn hang_store(&mut self, node: usize) {
         self.nodes[node].is_store_hung = true;
+    }
+
+    /// From now on until it is killed, the reads that a member asks its driver for never end.
+    pub(crate) fn hang_reads(&mut self, node: usize) {
+        self.nodes[node].are_reads_hung = true;
     }
 
     /// Kills a member, and its disk loses all that is not synced.
@@ -435,9 +445,12 @@ impl Cluster {
 
     /// Queues the outputs of a step, and records it.
     fn collect(&mut self, node: usize, input: Option<Input>) {
-        let Node { member, disk, readers, .. } = &mut self.nodes[node];
+        let Node { member, disk, readers, are_reads_hung, .. } = &mut self.nodes[node];
         let member = member.as_mut().expect("the member is up");
-        let outputs = take_outputs(member, Time(self.now), disk, readers);
+        let outputs = match are_reads_hung {
+            true => Vec::from_iter(std::iter::from_fn(|| member.poll())),
+            false => take_outputs(member, Time(self.now), disk, readers),
+        };
         self.queue(Record { at: self.now, node, input, outputs });
     }
 

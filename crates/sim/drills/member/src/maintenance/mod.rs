@@ -10,6 +10,7 @@ mod disk_stalls;
 mod eager_merges;
 mod hashes;
 mod quota;
+mod standstills;
 
 use quorate_drill_kit::{Checked, Component, Drill};
 
@@ -23,13 +24,14 @@ pub(super) const COMPONENT: Component = Component {
 
 fn run(drill: &mut Drill) -> Checked {
     // Duties with more cases get more drills.
-    match drill.within(0..=15) {
+    match drill.within(0..=19) {
         0 => eager_merges::run(drill),
         1 => damaged_history::run(drill),
         2 | 3 => auto_compaction::run(drill),
         4..=6 => comparisons::run(drill),
         7..=9 => disk_stalls::run(drill),
         10..=12 => hashes::run(drill),
-        _ => quota::run(drill),
+        13..=15 => quota::run(drill),
+        _ => standstills::run(drill),
     }
 }

@@ -1,7 +1,9 @@
 //! Runs one of the member's [`calls`] without a runtime.
 //!
 //! The call's [`Driver`] leaves each need in a mailbox, and yields. Whoever polls the call meets the
-//! need, in this step or a later one, and polls again.
+//! need, in this step or a later one, and polls again. The drills and the simulated cluster both do.
+
+mod methods;
 
 use std::any::Any;
 use std::fmt;
@@ -11,16 +13,18 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
 use quorate_auth::passwords;
-use quorate_member::calls::{self, CallResult, Cleanup, Driver, Header, Readiness, Sender, Token};
+use quorate_member::calls::{
+    self, CallResult, Check, Cleanup, Driver, Header, Readiness, Sender, Vitals,
+};
 use quorate_member::{BackupStart, Member, Request, Response, StreamResponse, Time};
 use quorate_mvcc::{HistoryReader, RangeRequest, WatchRequest};
 
-use crate::nodes::call_frames::{BackupSummary, Invocation, Method, Outcome};
+pub use self::methods::{BackupSummary, Method, Outcome};
 
 type Visit = Box<dyn FnOnce(&mut Member, Option<&str>) -> Box<dyn Any + Send> + Send>;
 
 /// What a call waits for. Each comment names the type that [`Task::give`] has to get.
-pub(super) enum Need {
+pub enum Need {
     /// `CallResult<Response>`
     Answer(Sender, Request),
     /// `Box<dyn Any + Send>`, which the visit returns
@@ -39,20 +43,20 @@ pub(super) enum Need {
 
 /// What a call and its runner tell each other.
 #[derive(Default)]
-pub(super) struct Mailbox {
-    pub(super) now: Time,
-    pub(super) readiness: Readiness,
-    pub(super) has_left: bool,
+pub struct Mailbox {
+    pub now: Time,
+    pub readiness: Readiness,
+    pub has_left: bool,
     /// The answers that the client is to get.
-    pub(super) answers: Vec<CallResult<Outcome>>,
+    pub answers: Vec<CallResult<Outcome>>,
     /// The history of a backup that has begun.
-    pub(super) backup: Option<HistoryReader>,
-    pub(super) closes_watch: bool,
+    pub backup: Option<HistoryReader>,
+    pub closes_watch: bool,
     need: Option<Need>,
     gift: Option<Box<dyn Any + Send>>,
 }
 
-pub(super) struct Task {
+pub struct Task {
     future: Pin<Box<dyn Future<Output = ()> + Send>>,
     link: Link,
 }
@@ -65,24 +69,28 @@ struct Link {
 }
 
 impl Task {
-    /// A login's token will contain `nonce`.
-    pub(super) fn new(invocation: &Invocation, nonce: String, request_timeout_ns: u64) -> Task {
-        let needs_leader = invocation.needs_leader;
+    /// A login's token will contain `nonce`. Without one, the driver is to sign it.
+    pub fn new(
+        method: Method,
+        needs_leader: bool,
+        nonce: Option<String>,
+        request_timeout_ns: u64,
+    ) -> Task {
         let link = Link { mailbox: Arc::default(), needs_leader, request_timeout_ns };
-        Task { future: Box::pin(serve(link.clone(), invocation.method.clone(), nonce)), link }
+        Task { future: Box::pin(serve(link.clone(), method, nonce)), link }
     }
 
-    pub(super) fn mailbox(&self) -> MutexGuard<'_, Mailbox> {
+    pub fn mailbox(&self) -> MutexGuard<'_, Mailbox> {
         self.link.mailbox()
     }
 
     /// Meets the call's last need.
-    pub(super) fn give(&mut self, gift: impl Any + Send) {
+    pub fn give(&mut self, gift: impl Any + Send) {
         self.mailbox().gift = Some(Box::new(gift));
     }
 
     /// Runs the call until its next need; `None` once it has ended.
-    pub(super) fn poll(&mut self) -> Option<Need> {
+    pub fn poll(&mut self) -> Option<Need> {
         let polled = self.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         polled.is_pending().then(|| self.mailbox().need.take().expect("a call yields for a need"))
     }
@@ -95,7 +103,7 @@ impl fmt::Debug for Task {
 }
 
 /// What the server's services do: they pass a call on, and its answers back.
-async fn serve(mut link: Link, method: Method, nonce: String) {
+async fn serve(mut link: Link, method: Method, nonce: Option<String>) {
     let client = link.clone();
     let driver = &mut link;
     let outcome = match method {
@@ -103,10 +111,13 @@ async fn serve(mut link: Link, method: Method, nonce: String) {
             let answer = |outcome: CallResult<_>| {
                 client.answer(outcome.map(|(header, place)| Outcome::Acquired(header, place)))
             };
-            return calls::acquire(driver, name, Some(lease), value, answer).await;
+            return calls::acquire(driver, name, lease, value, answer).await;
         }
         Method::Unlock(key) => calls::unlock(driver, key).await.map(Outcome::Released),
         Method::Resign(place) => calls::resign(driver, &place).await.map(Outcome::Released),
+        Method::Proclaim(place, value) => {
+            calls::proclaim(driver, &place, value).await.map(Outcome::Proclaimed)
+        }
         Method::Leader(name) => {
             calls::leader(driver, &name).await.map(|(header, kv)| Outcome::Leader(header, kv))
         }
@@ -126,21 +137,40 @@ async fn serve(mut link: Link, method: Method, nonce: String) {
         }
         Method::Backup => calls::backup(driver).await.map(|begun| client.begin_backup(begun)),
         Method::Defragment => calls::defragment(driver).await.map(|()| Outcome::Defragmented),
+        Method::Health(check) => probe(driver, check).await,
+        Method::TimeToLive(id) => calls::time_to_live(driver, id, false)
+            .await
+            .map(|(header, lease)| Outcome::Lease(header, lease.map(|it| it.granted))),
+        Method::RevokeNoLease => calls::revoke_lease(driver, None).await.map(Outcome::Answered),
+        Method::ChangeNoAlarm => calls::change_no_alarm(driver).await.map(Outcome::Answered),
         Method::List(_) => {
             let all =
                 RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
-            let answer = calls::request(driver, Request::Range(all)).await;
-            answer.map(|response| Outcome::Listed(Header::of(&response)))
+            single(driver, Request::Range(all)).await
         }
+        Method::Single(request) => single(driver, request).await,
     };
     client.answer(outcome);
+}
+
+async fn probe(driver: &mut Link, check: Option<Check>) -> CallResult<Outcome> {
+    let vitals = driver.visit(|member, _| Vitals::of(member)).await?;
+    Ok(Outcome::Health(match check {
+        Some(check) => vitals.check(driver, check).await,
+        None => vitals.health(driver, |_| false, false).await,
+    }))
+}
+
+async fn single(driver: &mut Link, request: Request) -> CallResult<Outcome> {
+    let response = calls::request(driver, request).await?;
+    Ok(Outcome::Answered(Header::of(&response)))
 }
 
 async fn log_in(
     driver: &mut Link,
     user: String,
     password: String,
-    nonce: String,
+    nonce: Option<String>,
 ) -> CallResult<Outcome> {
     let hashers = driver.clone();
     let matches = move |hash: String| {
@@ -151,10 +181,8 @@ async fn log_in(
             Ok(passwords::verify(&password, &hash))
         }
     };
-    match calls::authenticate(driver, user, Some(nonce), matches).await? {
-        (header, Token::Issued(token)) => Ok(Outcome::Token(header, token)),
-        (_, Token::ToSign(_)) => unreachable!("the login has a nonce"),
-    }
+    let (header, token) = calls::authenticate(driver, user, nonce, matches).await?;
+    Ok(Outcome::Token(header, token))
 }
 
 impl Link {

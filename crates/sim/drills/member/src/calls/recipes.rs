@@ -21,7 +21,6 @@ use quorate_mvcc::{
 use quorate_oracle::etcd_model::{Model, Route, contains};
 use quorate_raft::Term;
 
-use super::requests::present;
 use crate::harness::{describe, grant, id_of, put, revoke};
 
 const STEPS: u32 = 400;
@@ -367,10 +366,7 @@ impl Election<'_> {
 
     /// The keys under the name, the oldest first.
     fn queue(&self) -> Vec<&KeyValue> {
-        let mut keys =
-            Vec::from_iter(self.model.keys((b"lock/", b"lock0"), present(&self.model).revision));
-        keys.sort_by_key(|kv| kv.create_revision);
-        keys
+        self.model.queue(&LOCK, self.model.present().revision)
     }
 
     fn key_of(&self, lease: LeaseId) -> Option<&KeyValue> {

@@ -67,6 +67,13 @@ impl Log {
         self.runs.last().map_or(self.base_term, |run| run.term)
     }
 
+    /// The last term and index, in the order by which elections compare logs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn end(&self) -> (Term, LogIndex) {
+        (self.last_term(), self.last_index())
+    }
+
     /// Term of an entry or of the base; `None` before the base and past the end.
     #[must_use]
     pub fn term(&self, index: LogIndex) -> Option<Term> {

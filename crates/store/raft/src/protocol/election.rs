@@ -100,7 +100,7 @@ impl Raft {
     /// a later leader has dropped. It may need this vote, and itself refuse all voters that are up,
     /// so that only the learner can win. The learner resigns once it has committed an entry.
     fn blocks_as_learner(&self, last: (Term, LogIndex)) -> bool {
-        let own_last = (self.log.last_term(), self.log.last_index());
+        let own_last = self.log.end();
         self.configuration().learners.contains(&self.id)
             && last < own_last
             && self.log.term(self.commit).is_some_and(|term| (term, self.commit) <= last)
@@ -125,7 +125,7 @@ impl Raft {
 
     /// A leader may have restored the log, and failed before it told the commit index.
     pub(crate) fn own_log_covers_doubt(&self) -> bool {
-        self.covers_doubt((self.log.last_term(), self.log.last_index()))
+        self.covers_doubt(self.log.end())
     }
 
     /// While this member is [in doubt](crate::Restored::doubtful): a term and an index that no lost
@@ -213,7 +213,7 @@ impl Raft {
         priority: u32,
     ) {
         let campaign = term.next();
-        let own_last = (self.log.last_term(), self.log.last_index());
+        let own_last = self.log.end();
         // A member insists on its higher priority only as long as it could lead itself: it is a
         // voter, and has not campaigned in vain since it last heard a leader.
         let preferred = last > own_last
@@ -277,7 +277,7 @@ impl Raft {
             Some(vote) => vote == candidate,
             None => self.leader().is_none(),
         };
-        let up_to_date = last >= (self.log.last_term(), self.log.last_index());
+        let up_to_date = last >= self.log.end();
         let granted =
             free && up_to_date && (transfer || self.leader_silent) && self.covers_doubt(last);
         if granted {

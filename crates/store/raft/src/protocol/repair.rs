@@ -19,10 +19,7 @@ impl Raft {
     ) {
         let last_term = entries.last().expect("a repair has entries").term;
         let end = (last_term, LogIndex(self.commit.0 + entries.len() as u64));
-        assert!(
-            end > (self.log.last_term(), self.log.last_index()),
-            "a repair makes the log more up to date"
-        );
+        assert!(end > self.log.end(), "a repair makes the log more up to date");
         // The leader of the present term may count on entries that go now.
         self.enter_term(self.term.max(last_term).next());
         self.append_from_leader(self.commit, entries, changes);

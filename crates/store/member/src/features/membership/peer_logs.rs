@@ -249,7 +249,7 @@ pub(crate) fn question(core: &Core) -> LogQuestion {
     LogQuestion {
         term: raft.term().0,
         committed: EntryId::new(raft.committed()),
-        last: last_entry(core),
+        last: EntryId::new(raft.log().end()),
         sample: core.state.past.samples().next(),
         has_leader: raft.leader().is_some(),
     }
@@ -273,7 +273,7 @@ fn answer(to: NodeId, question: LogQuestion, core: &Core) -> LogAnswer {
     LogAnswer {
         term: raft.term().0,
         committed: EntryId::new(raft.committed()),
-        stands_with: raft.may_stand().then(|| last_entry(core)),
+        stands_with: raft.may_stand().then(|| EntryId::new(raft.log().end())),
         election_timeout_ns: core.config.election_timeout_ns,
         sample: samples.next(),
         acknowledged: follower.and_then(|follower| {
@@ -313,11 +313,6 @@ fn contradiction(answer: LogAnswer, core: &Core) -> Option<LogIndex> {
     let excluded = Some(answer.committed).filter(|it| core.consensus.raft.excludes(it.get()));
     let entry = answer.lacks.or(excluded).or_else(|| replaced_entry(answer.sample, core));
     entry.map(|entry| entry.get().1)
-}
-
-fn last_entry(core: &Core) -> EntryId {
-    let log = core.consensus.raft.log();
-    EntryId::new((log.last_term(), log.last_index()))
 }
 
 /// The entry at `index`, if the log has it and it is a request.

@@ -171,7 +171,7 @@ impl LogRepairFromPeers {
         let Some(round) = self.round.as_ref().filter(|it| it.term == raft.term()) else { return };
         let would_win = |end: Position, group: &Configuration| {
             let grants = |voter| round.voters.get(&voter).is_some_and(|least| *least <= end);
-            end > own_end(raft)
+            end > raft.log().end()
                 && end >= least_log(raft)
                 && group.is_voter(raft.id())
                 && group.has_quorum(|voter| voter == raft.id() || grants(voter))
@@ -188,13 +188,9 @@ fn is_leaderless(raft: &Raft) -> bool {
     raft.leader().is_none() && raft.view().leader_silent
 }
 
-fn own_end(raft: &Raft) -> Position {
-    (raft.log().last_term(), raft.log().last_index())
-}
-
 /// The end of the least log that the member votes for.
 fn least_log(raft: &Raft) -> Position {
-    own_end(raft).max(raft.least_electable_log())
+    raft.log().end().max(raft.least_electable_log())
 }
 
 /// The entries of the member's log after an index.

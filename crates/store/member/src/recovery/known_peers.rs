@@ -39,7 +39,17 @@ impl Peers {
         contents: &Contents,
         layout: &Layout,
     ) -> Result<Peers, RecoveryError> {
-        let last = last_members(disk, contents, layout)?;
+        Peers::after(last_members(disk, contents, layout)?, config, disk, contents, layout)
+    }
+
+    /// Like [`Peers::of`], for a caller that has the [`last_members`].
+    pub(super) fn after(
+        last: Option<(u64, raftpb::ConfState)>,
+        config: &Config,
+        disk: &dyn Disk,
+        contents: &Contents,
+        layout: &Layout,
+    ) -> Result<Peers, RecoveryError> {
         if !knows_founders(config, last.is_some(), contents) {
             return Ok(Peers::Unknown);
         }

@@ -118,11 +118,12 @@ pub(super) fn plan_start_over(
     why: NothingLeft,
     layout: &Layout,
 ) -> Result<Plan, RecoveryError> {
-    if Peers::of(config, disk, contents, layout)? == Peers::Absent {
+    let last = last_members(disk, contents, layout)?;
+    if Peers::after(last.clone(), config, disk, contents, layout)? == Peers::Absent {
         return Err(RecoveryError::NothingLeft(Box::new(why)));
     }
     // Without this record the member may consider itself alone at its next start, and refuse.
-    let members = last_members(disk, contents, layout)?.map(|(_, members)| members);
+    let members = last.map(|(_, members)| members);
     Ok(Plan::StartOver { why, members })
 }
 

@@ -109,8 +109,12 @@ impl SnapshotFiles {
         let excluded = self.draw_id(drill);
         let place = drill.next_u64();
         self.disk.arm(DiskFailure::MisdirectedRead { dir: self.dir.clone(), place });
-        let loaded =
-            snap::load_newest(&self.disk, &self.dir, |id| id != excluded).map_err(failed)?;
+        let load = || snap::load_newest(&self.disk, &self.dir, |id| id != excluded).map_err(failed);
+        // Like a member, it reads again only what seems damaged.
+        let loaded = match load()? {
+            first if first.damaged.is_empty() => first,
+            first => std::cmp::min_by_key(load()?, first, |loaded| loaded.damaged.len()),
+        };
         self.disk.disarm();
         let allowed = self.files.keys().rev().copied().filter(|id| *id != excluded);
         let newest = allowed.clone().find(|id| self.files[id]);

@@ -13,9 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::raftpb;
 use quorate_raft::{Change, Configuration, LogIndex, MembershipChange, NodeId};
 use quorate_vfs::Disk;
-use quorate_wal::{Contents, SnapshotId, salvage, snap};
+use quorate_wal::{Contents, SnapshotId, salvage};
 
 use super::error::RecoveryError;
+use super::plan::read_snapshots;
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::layout::Layout;
@@ -104,7 +105,7 @@ pub(super) fn last_members(
 ) -> Result<Option<(u64, raftpb::ConfState)>, RecoveryError> {
     let noted = contents.snapshots().iter();
     let noted = noted.filter_map(|noted| Some((noted.index, noted.conf_state.clone()?)));
-    let newest = snap::load_newest(disk, &layout.snapshots, |_| true)?.snapshot;
+    let newest = read_snapshots(disk, layout, |_| true)?.snapshot;
     let file =
         newest.map(|raftpb::Snapshot { metadata, .. }| (metadata.index, metadata.conf_state));
     Ok(noted.chain(file).max_by_key(|(index, _)| *index))

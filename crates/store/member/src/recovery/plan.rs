@@ -149,7 +149,7 @@ pub(super) fn check_is_new(disk: &dyn Disk, layout: &Layout) -> Result<(), Recov
 /// etcd's. Only the store's directory, which etcd lacks, shows that it is ours and damaged.
 pub(super) fn read_log(disk: &dyn Disk, layout: &Layout) -> Result<Contents, WalError> {
     let read = || Wal::read(disk, &layout.wal);
-    let contents = confirm_damage(disk, layout, read, |it| !it.damage().is_empty())?;
+    let contents = confirm_damage(disk, layout, read, |it| it.damage().len().min(1))?;
     let is_bare_header = !contents.is_sealed() && contents.entries().next().is_none();
     if !is_bare_header || disk.list(&layout.store).is_err() {
         return Ok(contents);
@@ -287,28 +287,37 @@ pub(super) fn newest_snapshot_file(
     layout: &Layout,
     before: SnapshotId,
 ) -> Result<Loaded, DiskError> {
-    let is_usable = |id| id < before && contents.continues(id);
-    let read = || snap::load_newest(disk, &layout.snapshots, is_usable);
-    confirm_damage(disk, layout, read, |loaded| !loaded.damaged.is_empty())
+    read_snapshots(disk, layout, |id| id < before && contents.continues(id))
+}
+
+/// The newest intact snapshot of those that `allowed` names.
+pub(super) fn read_snapshots(
+    disk: &dyn Disk,
+    layout: &Layout,
+    allowed: impl Fn(SnapshotId) -> bool,
+) -> Result<Loaded, DiskError> {
+    let read = || snap::load_newest(disk, &layout.snapshots, &allowed);
+    confirm_damage(disk, layout, read, |loaded| loaded.damaged.len())
 }
 
 /// Reads once more what seems damaged, after the disk has shown that it works. While a volume is away
-/// all sectors look bad, and a member must not give up its files for that.
+/// all sectors look bad, and a member must not give up its files for that. Either read may also be
+/// misdirected, so the second counts unless it shows more `damage`.
 fn confirm_damage<T, E: From<DiskError>>(
     disk: &dyn Disk,
     layout: &Layout,
     read: impl Fn() -> Result<T, E>,
-    is_damaged: impl Fn(&T) -> bool,
+    damage: impl Fn(&T) -> usize,
 ) -> Result<T, E> {
     let first = read()?;
-    if !is_damaged(&first) {
+    if damage(&first) == 0 {
         return Ok(first);
     }
     let mut failure = None;
     for file in disk.list(&layout.wal)? {
         for offset in disk.len(&file)?.checked_sub(1).into_iter().flat_map(|last| [0, last]) {
             match disk.read_uncached(&file, offset, 1) {
-                Ok(_) => return read(),
+                Ok(_) => return Ok(std::cmp::min_by_key(read()?, first, damage)),
                 Err(error) => failure = Some(error),
             }
         }

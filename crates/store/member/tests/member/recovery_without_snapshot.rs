@@ -534,3 +534,16 @@ fn reads_that_fail_for_a_while_cost_no_snapshot() {
         assert!(files.iter().all(|file| disk.len(file).is_ok()));
     }
 }
+
+#[test]
+fn a_read_of_another_place_costs_no_snapshot() {
+    let mut group = shortened();
+    for place in 1..20 {
+        let mut disk = group.disks[2].clone();
+        let dir = quorate_vfs::DiskPath::new("member/snap").expect("a valid name");
+        disk.arm(quorate_vfs::DiskFailure::MisdirectedRead { dir, place: place * 7 });
+        let started = Member::start(group.next_life(2), &mut disk, group.now);
+        assert!(started.is_ok_and(|(_, recovery)| recovery.set_aside.is_empty()), "{place}");
+        assert_eq!(disk.take_struck().misdirected_reads, 1);
+    }
+}

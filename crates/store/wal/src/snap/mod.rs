@@ -139,7 +139,8 @@ pub fn write_ops(dir: &DiskPath, snapshot: &raftpb::Snapshot) -> Vec<DiskOp> {
 }
 
 /// Reads the newest intact snapshot of those that `allowed` names. A directory that does not exist
-/// has none. Changes nothing.
+/// has none. Changes nothing. A misdirected read looks like damage, so a caller reads again before
+/// it gives a file up.
 ///
 /// # Errors
 /// If the disk fails.
@@ -158,13 +159,7 @@ pub fn load_newest(
             continue;
         }
         let len = disk.len(&file)?;
-        let read = || read_past_bad_sectors(disk, &file, 0, len as usize).map(|it| parse(it, id));
-        // The disk may have misdirected the first read.
-        let parsed = match read()? {
-            Err(_) => read()?,
-            sound => sound,
-        };
-        match parsed {
+        match parse(read_past_bad_sectors(disk, &file, 0, len as usize)?, id) {
             Ok(snapshot) => {
                 loaded.snapshot = Some(snapshot);
                 break;

@@ -129,14 +129,13 @@ fn each_damage_is_named_and_an_older_snapshot_is_loaded() {
 }
 
 #[test]
-fn a_read_of_another_place_makes_no_damaged_snapshot() {
+fn a_read_of_another_place_makes_no_other_snapshot() {
     let mut disk = prepared();
     save(&mut disk, &snapshot(1, 7, vec![5; 3000]));
     for position in 1..20 {
         disk.arm(DiskFailure::MisdirectedRead { dir: dir(), place: position * 100 });
-        let loaded = load(&disk);
-        assert_eq!(loaded.damaged, []);
-        assert_eq!(loaded.snapshot, Some(snapshot(1, 7, vec![5; 3000])));
+        assert_eq!(load(&disk).snapshot, None);
+        assert_eq!(load(&disk).snapshot, Some(snapshot(1, 7, vec![5; 3000])));
         assert_eq!(disk.take_struck().misdirected_reads, 1);
     }
 }

@@ -186,7 +186,8 @@ impl<'a> Repairer<'a> {
             false => RepairError::Lost { at, what },
         };
         let (info, keys) = rebuild_keys(&dir, &segment.info, disk).map_err(lost)?;
-        self.keyspace.log_mut().segment_mut(slot).info = info;
+        let segment = self.keyspace.log_mut().segment_mut(slot);
+        (segment.info, segment.has_rebuilt_keys) = (info, true);
         let (new, file) = (id.new_keys_file(&dir), id.keys_file(&dir));
         let mut operations = Vec::new();
         // An earlier attempt may have left the file.

@@ -176,6 +176,8 @@ pub(crate) struct Segment {
     pub(crate) kept: Option<KeptTombstones>,
     /// Whether a merge has to replace its files, since damage cannot be repaired in them.
     pub(crate) must_rewrite: bool,
+    /// Whether the open store has rebuilt its keys file, which earlier manifests then misdescribe.
+    pub(crate) has_rebuilt_keys: bool,
     /// The frames that stand in for those in bad sectors until that merge, by their offsets.
     pub(crate) substitutes: BTreeMap<u32, Bytes>,
     /// Whether the files exist, or their creation is queued.
@@ -211,6 +213,7 @@ impl Segment {
             dead_bytes: 0,
             kept: None,
             must_rewrite: false,
+            has_rebuilt_keys: false,
             substitutes: BTreeMap::new(),
             has_files: false,
             data_file: OnceCell::new(),

@@ -123,6 +123,7 @@ pub struct Replacement {
     manifest: Manifest,
     loader: Option<Loader>,
     restarts: u32,
+    has_rebuilt_keys: bool,
 }
 
 impl Replacement {
@@ -130,7 +131,28 @@ impl Replacement {
     /// removed meanwhile.
     #[must_use]
     pub fn new(manifest: Manifest) -> Replacement {
-        Replacement { manifest, loader: None, restarts: 0 }
+        Replacement { manifest, loader: None, restarts: 0, has_rebuilt_keys: false }
+    }
+
+    /// Whether it uses a keys file with other bytes than its manifest names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_rebuilt_keys(&self) -> bool {
+        self.has_rebuilt_keys
+    }
+
+    /// The old store may have rebuilt the keys file of a segment that the two share.
+    fn take_rebuilt_keys(&mut self, old: &RevisionLog) {
+        for named in &mut self.manifest.segments {
+            if let Some(own) = old.slot_of(named.id).map(|slot| old.segment(slot))
+                && own.has_rebuilt_keys
+                && own.info.data == named.data
+                && own.info.keys != named.keys
+            {
+                named.keys = own.info.keys;
+                self.has_rebuilt_keys = true;
+            }
+        }
     }
 
     /// Makes the reads with which the replacement ends, so that the disk can have them ready.
@@ -154,6 +176,9 @@ impl Replacement {
         disk: &dyn Disk,
         work: u64,
     ) -> Result<bool, OpenError> {
+        if self.loader.is_none() {
+            self.take_rebuilt_keys(old.log());
+        }
         let storage = old.log().storage.clone().expect("a store in memory is not replaced");
         let (dir, manifest) = (&storage.dir.clone(), &self.manifest);
         let mut loader = match self.loader.take() {

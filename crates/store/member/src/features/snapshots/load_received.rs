@@ -6,7 +6,7 @@ use quorate_mvcc::{OpenError, Replacement};
 use quorate_raft::LogIndex;
 use quorate_vfs::{Disk, DiskError};
 
-use crate::action_queue::Actions;
+use crate::action_queue::{Action, Actions};
 use crate::api::disk_reads::Reader;
 use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
@@ -69,6 +69,9 @@ impl SnapshotLoader {
             let attempt = core.disk_reads.attempt(Reader::Replace, disk);
             next.read_ahead(&attempt);
             if !attempt.0.has_lacked_a_read() {
+                if next.has_rebuilt_keys() {
+                    actions.push(Action::ReplaceSnapshot);
+                }
                 let replaced = core.state.store.replace_by(*next, &attempt);
                 core.disk_reads.finish(attempt);
                 return replaced.map(|()| true);

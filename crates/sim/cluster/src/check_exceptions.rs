@@ -118,8 +118,8 @@ exceptions! {
     /// Liveness: a half-connected leader keeps its quorum, and the members that it does not reach
     /// serve nobody. They would have to pass their messages through the others.
     LeaderOutOfReach,
-    /// StopsForItsDisk: a member may halt on damage to both files of a segment, or to a snapshot that
-    /// it loads, so that its next start skips them.
+    /// StopsForItsDisk: a member without peers halts on damage to both files of a segment, so that
+    /// its next start goes back to an older snapshot.
     StopsForDamage,
     /// BoundedSteps: the step has work that the store does not divide.
     IndivisibleWork,

@@ -16,6 +16,8 @@ pub(crate) struct ApplyQueue {
     next: VecDeque<ApplyItem>,
     /// The applied index at which damage blocks the queue, and since when.
     blocked: Option<(LogIndex, Time)>,
+    /// Since when the member waits for a peer's store, because a segment is lost.
+    awaits_store: Option<Time>,
     /// Applying has spent the budget of a step, and goes on with the next step of long work.
     pub(crate) is_paused: bool,
 }
@@ -39,8 +41,20 @@ impl ApplyQueue {
         self.next.push_back(ApplyItem::Snapshot(snapshot));
     }
 
-    /// Takes the next item to apply. An empty queue is not blocked.
+    /// Holds all entries back, so that a peer's snapshot can get ahead of them, or ends that.
+    pub(crate) fn await_store(&mut self, is_needed: bool, now: Time) {
+        self.awaits_store = is_needed.then(|| self.awaits_store.unwrap_or(now));
+    }
+
+    pub(crate) fn awaits_store(&self) -> bool {
+        self.awaits_store.is_some()
+    }
+
+    /// Takes the next item to apply. No damaged record blocks an empty queue.
     pub(crate) fn take_next(&mut self) -> Option<ApplyItem> {
+        if self.awaits_store() {
+            return None;
+        }
         let next = self.next.pop_front();
         if next.is_none() {
             self.blocked = None;
@@ -74,9 +88,9 @@ impl ApplyQueue {
         *self = ApplyQueue::default();
     }
 
-    /// Since when a damaged record has blocked the next entry; `None` if none does.
+    /// Since when damage has blocked the next entry; `None` if none does.
     pub(crate) fn blocked_since(&self) -> Option<Time> {
-        self.blocked.map(|(_, since)| since)
+        self.blocked.map(|(_, since)| since).or(self.awaits_store)
     }
 
     /// Whether the queued entries extend to `index`.
@@ -86,7 +100,7 @@ impl ApplyQueue {
 
     /// Drops the entries up to `index`, which a peer's snapshot covers.
     pub(crate) fn forget_through(&mut self, index: LogIndex) {
-        self.blocked = None;
+        (self.blocked, self.awaits_store) = (None, None);
         for next in std::mem::take(&mut self.next) {
             match next {
                 ApplyItem::Entries(range) if range.last <= index => {}

@@ -70,9 +70,7 @@ impl Member {
     /// Applies committed entries and snapshots for one step, as far as the store can be read.
     pub(super) fn apply_committed(&mut self, disk: &dyn Disk) {
         let budget = self.core.budget();
-        while !self.core.consensus.apply_queue.is_paused
-            && let Some(next) = self.core.consensus.apply_queue.take_next()
-        {
+        while let Some(next) = self.next_to_apply() {
             match next {
                 ApplyItem::Snapshot(snapshot) => {
                     if !self.restore(&snapshot, disk) {
@@ -93,6 +91,14 @@ impl Member {
                 }
             }
         }
+    }
+
+    fn next_to_apply(&mut self) -> Option<ApplyItem> {
+        // The leader's snapshot replaces a lost segment just as well.
+        let needs_store = self.maintenance.has_lost_a_segment() && !self.snapshots.is_installing();
+        let queue = &mut self.core.consensus.apply_queue;
+        queue.await_store(needs_store, self.core.now);
+        if queue.is_paused { None } else { queue.take_next() }
     }
 
     fn requeue(&mut self, rest: EntryRange, delay: Delay) {

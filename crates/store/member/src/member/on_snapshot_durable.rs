@@ -25,8 +25,15 @@ impl Member {
         // The damage that blocked this member may have been repaired meanwhile.
         let known = core.state.applied.max(core.consensus.raft.view().snapshot.index);
         let replaces = *is_fetched && snapshot > known;
-        if replaces && !self.snapshot_loader.step(state, core, &mut self.actions, disk) {
-            return self.carry_out_actions();
+        if replaces {
+            match self.snapshot_loader.step(state, core, &mut self.actions, disk) {
+                Ok(true) => {}
+                Ok(false) => return self.carry_out_actions(),
+                Err(damage) => {
+                    core.consensus.journal.discard_file(&self.snapshots.take_written().state);
+                    return self.maintenance.note_unloadable(damage);
+                }
+            }
         }
         self.snapshot_loader = SnapshotLoader::default();
         let state = self.snapshots.take_written().state;
@@ -50,16 +57,21 @@ impl Member {
         self.snapshots.release_old(&mut self.core);
     }
 
-    /// Loads the leader's durable snapshot for one step. Returns whether it has replaced the state.
+    /// Loads the leader's durable snapshot for one step. Returns whether that has ended.
     pub(super) fn restore(&mut self, snapshot: &Snapshot, disk: &dyn Disk) -> bool {
         let state = self.snapshots.installed();
         assert_eq!(state.snapshot, *snapshot, "Raft restores the last received snapshot");
-        if !self.snapshot_loader.step(state, &mut self.core, &mut self.actions, disk) {
+        let loaded = self.snapshot_loader.step(state, &mut self.core, &mut self.actions, disk);
+        if loaded == Ok(false) {
             self.carry_out_actions();
             return false;
         }
         let state = self.snapshots.take_installed();
-        self.adopt(&state, disk);
+        match loaded {
+            Ok(_) => self.adopt(&state, disk),
+            // The log begins with this snapshot, so it stays until a peer's store has passed it.
+            Err(damage) => self.maintenance.note_unloadable(damage),
+        }
         self.snapshots.keep_only(state, &mut self.core);
         true
     }

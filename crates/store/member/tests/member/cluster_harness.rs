@@ -215,6 +215,12 @@ impl Group {
         self.reads.get_mut(&index)?.pop_front()
     }
 
+    /// Holds no further reads, and carries out the last one that was taken.
+    pub(super) fn release_reads(&mut self, index: usize, last: ReadBatch) {
+        assert!(self.reads.remove(&index).is_some_and(|held| held.is_empty()));
+        self.read(index, last);
+    }
+
     /// Carries a batch of reads out, and hands in its results.
     pub(super) fn read(&mut self, index: usize, batch: ReadBatch) {
         self.input(index, Input::Reads(batch.execute(&self.disks[index])));

@@ -160,10 +160,7 @@ fn pass_a_second(group: &mut Group, candidate: usize) -> bool {
         }
     }
     group.settle();
-    // A member stops if both files of a segment are damaged, and its supervisor restarts it.
-    for (member, _) in std::mem::take(&mut group.halted) {
-        group.power_loss(member);
-    }
+    assert_eq!(group.halted, []);
     let leader = |group: &Group| group.members.iter().position(|it| it.view().role == Role::Leader);
     if leader(group).is_none() {
         group.campaign(candidate);

@@ -9,7 +9,7 @@ use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{
-    Config, HaltReason, Member, PeerMessage, RecoveryError, Request, StoreMessage, Timer,
+    Config, HaltReason, Member, PeerMessage, Reader, RecoveryError, Request, StoreMessage, Timer,
 };
 
 /// Small files, so that the log and the older snapshot soon drop the first write.
@@ -243,11 +243,112 @@ fn a_member_with_lost_keys_files_starts_from_an_older_snapshot() {
 }
 
 #[test]
-fn a_member_that_cannot_name_its_damaged_records_halts() {
+fn a_member_that_cannot_name_its_damaged_records_takes_a_peers_store_even_if_nobody_writes() {
+    for member in [0, 2] {
+        let mut group = aged(3, |config| config.snapshot_every = 5);
+        group.rot(member, &[".data", ".keys"]);
+        assert_eq!(recover(&mut group, member), 1);
+    }
+}
+
+/// Demands that the member gets the others' store without halting, and keeps it across a restart.
+/// Returns how many offered snapshots it has loaded.
+fn recover(group: &mut Group, member: usize) -> u64 {
+    for _ in 0..40 {
+        assert_eq!(look_after(group, 1), None);
+        group.fire(member, Timer::Compaction);
+        group.beat(0);
+    }
+    assert_eq!(group.members[member].damage().count(), 0);
+    let offers = group.members[member].health().fetched;
+    let hash = |group: &Group, at: usize| {
+        group.members[at].store().reader(&group.disks[at]).hash_kv(None).expect("it is whole")
+    };
+    assert_eq!(hash(group, member), hash(group, 1));
+    let recovery = group.power_loss(member);
+    assert_eq!((recovery.set_aside, recovery.store.rebuilt), (vec![], vec![]));
+    offers
+}
+
+/// The last member misses so many writes that it needs the leader's snapshot.
+fn leave_behind(group: &mut Group) {
+    for _ in 0..20 {
+        group.ask(0, put("other", "in its absence"));
+        group.settle_without(&[NodeId(3)]);
+    }
+}
+
+/// The last member has the files of the leader's snapshot, and has not begun to load them.
+fn with_waiting_snapshot() -> Group {
+    let mut group = aged(3, forgetful);
+    leave_behind(&mut group);
+    group.hold_reads(2);
+    for _ in 0..4 {
+        group.beat(0);
+        while let Some(batch) = group.take_read(2) {
+            if batch.reader == Reader::Load {
+                group.release_reads(2, batch);
+                return group;
+            }
+            group.read(2, batch);
+            group.settle();
+        }
+    }
+    panic!("it gets no snapshot");
+}
+
+#[test]
+fn a_waiting_snapshot_is_loaded_with_a_keys_file_that_was_rebuilt_meanwhile() {
+    let mut group = with_waiting_snapshot();
+    let dir = DiskPath::new("member/store").expect("a path");
+    let shared = group.members[2].store().segments()[0].id.keys_file(&dir);
+    assert!(group.disks[2].flip_bit(&shared, 100));
+    assert_eq!(look_after(&mut group, 4), None);
+    assert_eq!(group.members[2].health().repaired, 1);
+    assert!(group.members[2].applied() < group.members[2].view().snapshot.index);
+    assert_eq!(recover(&mut group, 2), 0);
+}
+
+#[test]
+fn a_member_whose_received_snapshot_rots_takes_another() {
+    for kinds in [&[".keys"][..], &[".keys", ".data"]] {
+        for is_left_behind in [false, true] {
+            let mut group = with_waiting_snapshot();
+            group.rot(2, kinds);
+            (0..8).for_each(|_| group.fire(2, Timer::Compaction));
+            let first = group.members[2].view().snapshot.index;
+            assert!(group.members[2].applied() < first);
+            if is_left_behind {
+                leave_behind(&mut group);
+                group.beat(0);
+                assert!(group.members[2].view().snapshot.index > first);
+            }
+            assert!(recover(&mut group, 2) == 1 || is_left_behind);
+        }
+    }
+}
+
+#[test]
+fn a_member_whose_offered_snapshot_rots_takes_another() {
     let mut group = aged(3, |config| config.snapshot_every = 5);
     group.rot(2, &[".data", ".keys"]);
-    let reason = look_after(&mut group, 40);
-    assert!(matches!(reason, Some(HaltReason::Unrepairable(_))), "{reason:?}");
+    let old = store_files(&group.disks[2]);
+    let has_arrived = |file: &DiskPath| {
+        !old.contains(file) && file.name().ends_with(".keys") && !file.name().starts_with("in-")
+    };
+    let arrived = (0..40).find_map(|_| {
+        group.now.0 += SECOND;
+        (0..3).for_each(|member| group.fire(member, Timer::Upkeep));
+        group.fire(0, Timer::Heartbeat);
+        while group.sync_or_deliver() {
+            if let Some(file) = store_files(&group.disks[2]).into_iter().find(has_arrived) {
+                return Some(file);
+            }
+        }
+        None
+    });
+    assert!(group.disks[2].flip_bit(&arrived.expect("it fetches a store"), 100));
+    assert_eq!(recover(&mut group, 2), 1);
 }
 
 #[test]

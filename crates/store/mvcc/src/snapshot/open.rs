@@ -12,7 +12,7 @@ use quorate_vfs::{Disk, DiskError, DiskPath, DiskView, ReadDisk};
 use crate::keyspace::Keyspace;
 use crate::manifest::Manifest;
 use crate::options::StoreOptions;
-use crate::revision_log::damage::Defect;
+use crate::revision_log::damage::{Damage, Defect};
 use crate::revision_log::keys_file::check_keys;
 use crate::revision_log::segment::{SegmentId, SegmentInfo};
 use crate::revision_log::{RevisionLog, Storage, rebuild_keys};
@@ -66,6 +66,21 @@ pub enum OpenError {
         /// The violation.
         reason: &'static str,
     },
+}
+
+impl OpenError {
+    /// The damage that has kept a [`Replacement`] from loading a segment, if that is the cause.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn damage(&self) -> Option<Damage> {
+        match self {
+            OpenError::Lost { segment, keys, .. } => Some(Damage::of_keys(*segment, keys.clone())),
+            OpenError::Disk(error @ DiskError::Io { path, .. }) => {
+                Some(Damage::of_keys(SegmentId::of_file(path.name())?, error.clone().into()))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// Opens the keyspace of a manifest, or an empty one, and repairs its files where possible.
@@ -208,16 +223,15 @@ impl Replacement {
                 let mut opener = Opener { disk, dir, manifest, opened };
                 for info in manifest.segments.iter().filter(|info| info.id == segment) {
                     match opener.with_intact_keys(*info, loader.keyspace.log_mut()) {
-                        // The next start will say where, without holding up a running member.
+                        Ok(_) => continue,
                         Err(OpenError::Lost { keys, data, .. })
-                            if keys.is_not_ready() || data.is_not_ready() =>
-                        {
-                            let path = segment.keys_file(dir);
-                            let message = reason.to_owned();
-                            return Err(DiskError::Io { path, operation: "load", message }.into());
-                        }
-                        checked => drop(checked?),
+                            if keys.is_not_ready() || data.is_not_ready() => {}
+                        // The keys file could be rebuilt, but a replacement writes nothing.
+                        Err(OpenError::Disk(_)) => {}
+                        Err(lost) => return Err(lost),
                     }
+                    let (path, message) = (segment.keys_file(dir), reason.to_owned());
+                    return Err(DiskError::Io { path, operation: "load", message }.into());
                 }
                 Err(OpenError::Incoherent { segment, reason })
             }

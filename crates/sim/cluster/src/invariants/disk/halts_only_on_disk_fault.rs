@@ -3,7 +3,7 @@
 //! and cannot read that record itself.
 
 use quorate_member::HaltReason;
-use quorate_mvcc::{DamagedPart, OpenError};
+use quorate_mvcc::DamagedPart;
 use quorate_vfs::DiskError;
 
 use crate::check_exceptions::Exception;
@@ -51,19 +51,21 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
             let is_lost = is_in_store && shadow.is_alone(member);
             shadow.exceptions.allow(Exception::StopsAsSoleMember, is_lost)
         }
-        // A keys file that was rebuilt has no rot, but other bytes than a waiting snapshot names.
-        HaltReason::Snapshot(OpenError::Disk(DiskError::Io { operation: "change", .. })) => {
-            let was_damaged = shadow.members[member].had_damaged_store;
-            shadow.exceptions.allow(Exception::StopsForDamage, was_damaged)
+        HaltReason::Unrepairable(_) => {
+            let is_lost = is_in_store && shadow.is_alone(member);
+            shadow.exceptions.allow(Exception::StopsForDamage, is_lost)
         }
-        _ => shadow.exceptions.allow(Exception::StopsForDamage, is_in_store),
+        _ => false,
     };
     ensure(is_disks, NAME, "halts", &[&member, &reason.to_string()], || {
         let replica = &shadow.members[member];
         let why = match reason {
             HaltReason::Disk(_) => "because it has asked its disk for something invalid",
             HaltReason::AlreadyStarted(_) => "as if its disk had been replaced",
-            HaltReason::NoCopy(_) if is_in_store => "though it has a peer to ask",
+            HaltReason::NoCopy(_) | HaltReason::Unrepairable(_) if is_in_store => {
+                "though it has a peer to ask"
+            }
+            _ if is_in_store => "though it could fetch another snapshot",
             _ if replica.had_damaged_store => "though it had repaired the damage to its store",
             _ => "though nothing has damaged its store",
         };

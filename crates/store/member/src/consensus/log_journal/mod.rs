@@ -260,6 +260,11 @@ impl Journal {
         self.queues.removals.extend(snap::removal_ops(&self.snapshots, state.id()));
     }
 
+    /// Removes the file of a snapshot that cannot be loaded, before it may be written again.
+    pub(crate) fn discard_file(&mut self, state: &StoredSnapshot) {
+        self.write_files(snap::removal_ops(&self.snapshots, state.id()).into());
+    }
+
     /// Releases the log segments that only snapshots before `oldest` need.
     pub(crate) fn release_to(&mut self, oldest: &StoredSnapshot) {
         self.wal.release_to(oldest.snapshot.index.0);

@@ -1,8 +1,10 @@
 //! Opens the store of a snapshot that came from another member, in steps.
 //!
 //! Meanwhile the member takes part in consensus, and serves what it can from the store that it has.
+//! If a segment is damaged, the member gives the snapshot up, and
+//! [fetches another](super::replace_damaged_store).
 
-use quorate_mvcc::{OpenError, Replacement};
+use quorate_mvcc::{Damage, OpenError, Replacement};
 use quorate_raft::LogIndex;
 use quorate_vfs::{Disk, DiskError};
 
@@ -26,20 +28,22 @@ impl SnapshotLoader {
         self.is_paused && !reads.is_waiting(Reader::Load) && !reads.is_waiting(Reader::Replace)
     }
 
-    /// Loads a durable snapshot for one step. Returns whether it has replaced the store.
+    /// Loads a durable snapshot for one step. Returns whether it has replaced the store, or the
+    /// damage for which it never will.
     pub(crate) fn step(
         &mut self,
         state: &StoredSnapshot,
         core: &mut Core,
         actions: &mut Actions,
         disk: &dyn Disk,
-    ) -> bool {
-        // If the snapshot was damaged after it was written, recovery handles that at the next
-        // start.
-        self.try_step(state, core, actions, disk).unwrap_or_else(|error| {
+    ) -> Result<bool, Damage> {
+        self.try_step(state, core, actions, disk).or_else(|error| {
+            if let Some(damage) = error.damage() {
+                return Err(damage);
+            }
             self.is_paused = true;
             actions.halt(error);
-            false
+            Ok(false)
         })
     }
 

@@ -11,7 +11,7 @@
 //!   [offered](replace_damaged_store) one is written once the local log has committed its last
 //!   entry.
 //! - **Being installed**, until its file is durable and its store is loaded. It then replaces the
-//!   store and all other snapshots.
+//!   store and all other snapshots. One that is too damaged to load replaces only the snapshots.
 //! - **Being written** ([`PendingSnapshot`]), until its file and then its record in the log are
 //!   durable. The member then compacts the log. A fetched snapshot also replaces the store.
 //! - **Kept**, until there are two newer ones. The member then removes its file, and the segments
@@ -77,6 +77,10 @@ impl Snapshots {
 
     pub(crate) fn is_receiving(&self) -> bool {
         self.is_fetching() || self.being_installed.is_some()
+    }
+
+    pub(crate) fn is_installing(&self) -> bool {
+        self.being_installed.is_some()
     }
 
     pub(crate) fn is_fetching(&self) -> bool {

@@ -5,6 +5,10 @@
 //! them in turn for their newest snapshot, fetches the missing segments, and treats the snapshot as
 //! its own. Nothing changes for Raft, since the snapshot's last entry has to be committed in the
 //! local log, with the same term. A snapshot that Raft sends takes precedence.
+//!
+//! A *lost segment* takes the same way: one whose files are both damaged, or that keeps a received
+//! snapshot from loading. No entry may ever need it, so the member stops applying of its own accord,
+//! and waits for no repair.
 
 use quorate_mvcc::SegmentId;
 use quorate_raft::{LogIndex, NodeId, Snapshot};
@@ -12,7 +16,7 @@ use quorate_vfs::Disk;
 
 use super::Snapshots;
 use super::fetching::{FetchStage, IncomingSnapshot, Offer, Source};
-use crate::action_queue::Actions;
+use crate::action_queue::{Action, Actions};
 use crate::api::peer_store_messages::StoreMessage;
 use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
@@ -38,7 +42,9 @@ impl Snapshots {
             self.offer_requests.sent_at = None;
             return;
         };
-        let retry_ns = core.config.read_retry_ns.saturating_mul(REPAIR_RETRIES);
+        let is_lost = core.consensus.apply_queue.awaits_store();
+        let retries = if is_lost { 1 } else { REPAIR_RETRIES };
+        let retry_ns = core.config.read_retry_ns.saturating_mul(retries);
         let since = self.offer_requests.sent_at.unwrap_or(since).max(since);
         let is_in_flight = self.incoming.is_some() || self.being_written.is_some();
         if is_in_flight || since.after(retry_ns) > core.now {
@@ -49,8 +55,11 @@ impl Snapshots {
         self.offer_requests.count += 1;
         // A member without peers needs an operator.
         let Some(to) = others.get(self.offer_requests.count % others.len().max(1)) else { return };
-        let first = core.consensus.journal.newest_logged_snapshot();
-        let after = core.state.applied.max(LogIndex(first.0.saturating_sub(1)));
+        let after = last_useless_index(core);
+        if core.consensus.raft.log().last_index() <= after {
+            // A newer snapshot needs a new index.
+            actions.push(Action::AddEntry);
+        }
         actions.send_to_store(core, *to, StoreMessage::WantSnapshot { after });
     }
 
@@ -84,8 +93,7 @@ impl Snapshots {
         disk: &dyn Disk,
     ) {
         let Offer { from, last: (index, term), manifest } = offer;
-        let is_newer =
-            index > core.state.applied && index >= core.consensus.journal.newest_logged_snapshot();
+        let is_newer = index > last_useless_index(core);
         let is_useful = core.consensus.apply_queue.blocked_since().is_some() && is_newer;
         if !is_useful || self.incoming.is_some() {
             return;
@@ -123,4 +131,12 @@ impl Snapshots {
         let snapshot = Snapshot { index, term, configuration: configuration.clone() };
         self.write(StoredSnapshot { snapshot, manifest }, true, core);
     }
+}
+
+/// A peer's snapshot has to be ahead of the store, and of Raft's, which may not have loaded. And the
+/// log records snapshots in their order.
+fn last_useless_index(core: &Core) -> LogIndex {
+    let logged = core.consensus.journal.newest_logged_snapshot();
+    let known = core.state.applied.max(core.consensus.raft.view().snapshot.index);
+    known.max(LogIndex(logged.0.saturating_sub(1)))
 }

@@ -228,7 +228,7 @@ fn check_loss(run: &mut MonitoredCluster<'_>, node: usize) -> Checked {
     })
 }
 
-/// With both files of a segment damaged, only a restart can help.
+/// With both files of a segment damaged, a member needs a peer's store, or else a restart.
 pub(crate) fn of_whole_segment(run: &mut MonitoredCluster<'_>) -> Checked {
     finish_scrubs(run)?;
     let node = run.choose_victim();
@@ -253,14 +253,12 @@ pub(crate) fn of_whole_segment(run: &mut MonitoredCluster<'_>) -> Checked {
     run.pass(1)?;
     let is_hasty = run.cluster.nodes[node].halted.is_some();
     require(!is_hasty, "halts-at-once", || format!("n{node} halts for what may be a misread"))?;
-    run.wait(run.eventually(), "halt-for-the-lost-segment", &|run| {
-        matches!(run.cluster.nodes[node].halted, Some(HaltReason::Unrepairable(_)))
-    })?;
     if !has_peers {
-        return Ok(());
+        return run.wait(run.eventually(), "halt-for-the-lost-segment", &|run| {
+            matches!(run.cluster.nodes[node].halted, Some(HaltReason::Unrepairable(_)))
+        });
     }
     run.drill.mark("repair-drill:segment-lost");
-    run.restart(node)?;
     rest::reach_and_verify(run, node)
 }
 

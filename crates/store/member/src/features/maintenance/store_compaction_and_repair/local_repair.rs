@@ -67,9 +67,11 @@ impl StoreMaintenance {
         if let Some(known) = self.damaged.iter().find(is_lost) {
             let damage = known.damage.clone();
             self.write_loss_marker(damage, core);
-        } else {
+        } else if let Some(known) =
+            self.damaged.iter().find(|known| known.is_lost_after(MAX_REBUILD_ATTEMPTS))
+        {
             // A restart can recover the keys from an older snapshot.
-            self.halt_if_lost(MAX_REBUILD_ATTEMPTS, actions);
+            actions.halt(HaltReason::Unrepairable(known.damage.clone()));
         }
     }
 

@@ -2,11 +2,10 @@
 //!
 //! When a read or the scrubber finds damage, the store first reads again, to rule out a misread.
 //! Then:
-//! - It rebuilds a keys file from the data. After a few failures the member halts, and restarts
-//!   from an older snapshot.
+//! - It rebuilds a keys file from the data. After a few failures the segment is lost.
 //! - It [requests a record](repair_from_peers) from all peers, until one sends a copy. If none
 //!   does, the store's cache may still have it.
-//! - If no peer has a record that blocks an entry, the member fetches [a peer's
+//! - If a segment is lost, or no peer has a record that blocks an entry, the member fetches [a peer's
 //!   snapshot](crate::features::snapshots).
 //! - A member without peers searches [its own disk](local_repair) for the record, or halts.
 //!
@@ -31,7 +30,7 @@ use super::scrub_pace::ScrubPace;
 use crate::action_queue::{Action, Actions};
 use crate::api::damage_counters::Health;
 use crate::api::disk_reads::Reader;
-use crate::api::inputs_and_outputs::{HaltReason, Timer};
+use crate::api::inputs_and_outputs::Timer;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
 use crate::time::Time;
@@ -59,7 +58,7 @@ pub(crate) struct StoreMaintenance {
 
 /// The scrubber pauses while this many damaged parts wait for repair.
 const MAX_PENDING_REPAIRS: usize = 256;
-/// The member halts after this many failures to rebuild a keys file.
+/// A segment is lost after this many failures to rebuild a keys file.
 const MAX_REBUILD_ATTEMPTS: u32 = 8;
 
 #[derive(Debug)]
@@ -71,6 +70,8 @@ struct KnownDamage {
     answer: Option<PeerAnswer>,
     /// How often a local repair has failed.
     failures: u32,
+    /// The damage has cost the member a snapshot that it had received. Only another one ends it.
+    is_of_received: bool,
 }
 
 impl KnownDamage {
@@ -82,8 +83,15 @@ impl KnownDamage {
         }
     }
 
+    fn is_lost_after(&self, attempts: u32) -> bool {
+        self.is_of_received || self.failures >= attempts
+    }
+
     /// Rebuilds the segment's keys file. Returns whether the damage is gone.
     fn rewrite_keys(&mut self, store: &mut Store, disk: &dyn Disk) -> bool {
+        if self.is_of_received {
+            return false;
+        }
         let keys = Damage::of_keys(self.damage.segment, self.damage.what.clone());
         match store.repair(&keys, &[], disk) {
             Ok(()) | Err(RepairError::Gone) => true,
@@ -121,8 +129,22 @@ impl StoreMaintenance {
                 requested_at: None,
                 answer: None,
                 failures: 0,
+                is_of_received: false,
             });
         }
+    }
+
+    /// Notes the damage for which a received snapshot cannot be loaded.
+    pub(crate) fn note_unloadable(&mut self, damage: Damage) {
+        let segment = damage.segment;
+        self.note_damage(damage);
+        let keys = self.damaged.iter_mut().filter(|known| known.damage.part == DamagedPart::Keys);
+        keys.for_each(|known| known.is_of_received |= known.damage.segment == segment);
+    }
+
+    /// Whether only another store can end the damage.
+    pub(crate) fn has_lost_a_segment(&self) -> bool {
+        self.damaged.iter().any(|known| known.is_lost_after(MAX_REBUILD_ATTEMPTS))
     }
 
     /// Takes one step of the pending compactions and schedules the next, so that requests run in
@@ -244,7 +266,6 @@ impl StoreMaintenance {
         self.rewrite_keys(core, actions, &attempt);
         self.request_records(core, actions, &attempt);
         core.disk_reads.finish(attempt);
-        self.halt_if_lost(MAX_REBUILD_ATTEMPTS, actions);
     }
 
     /// Rebuilds damaged keys files, which are needed to identify the change in a damaged record.
@@ -266,18 +287,11 @@ impl StoreMaintenance {
         }
     }
 
-    /// Halts the member if a repair has failed `attempts` times. It then restarts from an older
-    /// snapshot, or with a peer's store.
-    fn halt_if_lost(&self, attempts: u32, actions: &mut Actions) {
-        if let Some(known) = self.damaged.iter().find(|known| known.failures >= attempts) {
-            actions.halt(HaltReason::Unrepairable(known.damage.clone()));
-        }
-    }
-
     /// Forgets the damage in segments that the new store does not use.
     pub(crate) fn store_was_replaced(&mut self, core: &Core) {
         let segments = core.state.store.segments();
         let segments: BTreeSet<_> = segments.iter().map(|segment| segment.id).collect();
-        self.damaged.retain(|known| segments.contains(&known.damage.segment));
+        self.damaged
+            .retain(|known| !known.is_of_received && segments.contains(&known.damage.segment));
     }
 }

@@ -121,7 +121,8 @@ exceptions! {
     /// StopsForItsDisk: a member without peers halts on damage to both files of a segment, so that
     /// its next start goes back to an older snapshot.
     StopsForDamage,
-    /// BoundedSteps: the step has work that the store does not divide.
+    /// BoundedSteps: the step sizes the answer of a delete with `prev_kv`, or gathers a whole revision
+    /// for a watcher that is behind.
     IndivisibleWork,
     /// StepsDoNotWait: a member without peers searches its disk for a lost record in one step.
     ReadNotDeferred,

@@ -1,7 +1,8 @@
 //! BoundedSteps: the work of a step depends on its limit, not on the size of a store or a backlog.
 //!
 //! The work is what the store's meter has counted. Each kind of long work may use the limit, and
-//! exceed it by a record. The exceptions are those that `docs/operating/limits.md` names.
+//! exceed it by a record, or by the operations of one transaction, whose number is limited. The
+//! exceptions are those that `docs/operating/limits.md` names.
 
 use prost::Message as _;
 use quorate_engine::NodeId;
@@ -56,12 +57,12 @@ impl Invariant for BoundedSteps {
         let last = || {
             operations_at(member, member.applied()) + operations_at(member, member.applied().next())
         };
-        self.judge(run.member(), activity.work, activity.timer, || {
+        self.judge(run.member(), activity.work, activity.timer, last).or_else(|violation| {
             let lists_keys =
                 matches!(activity.request(), Some(Request::DeleteRange(it)) if it.prev_kv);
-            let operations = (!catches_up && !lists_keys).then(last);
-            run.shadow.exceptions.allow(Exception::IndivisibleWork, operations != Some(0));
-            operations
+            let is_excused =
+                run.shadow.exceptions.allow(Exception::IndivisibleWork, catches_up || lists_keys);
+            if is_excused { Ok(()) } else { Err(violation) }
         })
     }
 }
@@ -82,7 +83,7 @@ impl BoundedSteps {
         member: usize,
         work: u64,
         timer: Option<Timer>,
-        operations: impl FnOnce() -> Option<u64>,
+        operations: impl FnOnce() -> u64,
     ) -> Checked {
         let Some(limit) = self.limit else { return Ok(()) };
         let upkeep = match timer {
@@ -91,8 +92,7 @@ impl BoundedSteps {
         };
         let record = RECORD_WORK + 2 * self.largest;
         let bound = MAX_BUDGETS * (limit + record) + CHUNK_WORK + upkeep;
-        let is_bounded =
-            work <= bound || operations().is_none_or(|count| work <= bound + count * 2 * record);
+        let is_bounded = work <= bound || work <= bound + operations() * 2 * record;
         ensure(is_bounded, NAME, "too-much-work", &[&member], || {
             format!(
                 "n{member} did {work} units of work in one step, where its limit of {limit} allows {bound}"
@@ -125,10 +125,10 @@ mod tests {
     fn a_step_may_exceed_its_limit_only_by_what_cannot_be_divided() {
         let check = BoundedSteps { limit: Some(1_000), upkeep_bytes: 8_000, largest: 100 };
         let passes = |work, timer, operations| check.judge(0, work, timer, || operations).is_ok();
-        assert!(passes(5_000, None, Some(0)));
-        assert!(!passes(100_000, None, Some(0)), "a hundred changes");
-        assert!(passes(100_000, None, Some(100)), "a hundred operations of one transaction");
-        assert!(passes(100_000, Some(Timer::Compaction), Some(0)), "a part of a hash");
-        assert!(!passes(1_000_000, Some(Timer::Compaction), Some(0)), "all of it");
+        assert!(passes(5_000, None, 0));
+        assert!(!passes(100_000, None, 0), "a hundred changes");
+        assert!(passes(100_000, None, 100), "a hundred operations of one transaction");
+        assert!(passes(100_000, Some(Timer::Compaction), 0), "a part of a hash");
+        assert!(!passes(1_000_000, Some(Timer::Compaction), 0), "all of it");
     }
 }

@@ -118,8 +118,8 @@ exceptions! {
     /// Liveness: a half-connected leader keeps its quorum, and the members that it does not reach
     /// serve nobody. They would have to pass their messages through the others.
     LeaderOutOfReach,
-    /// StopsForItsDisk: a member without peers halts on damage to both files of a segment, so that
-    /// its next start goes back to an older snapshot.
+    /// StopsForItsDisk: a member has lost a segment, and has no peer or has asked in vain for a store.
+    /// It halts, since only a start goes back to an older snapshot.
     StopsForDamage,
     /// BoundedSteps: the step sizes the answer of a delete with `prev_kv`, or gathers a whole revision
     /// for a watcher that is behind.

@@ -254,7 +254,7 @@ pub enum HaltReason {
     /// A snapshot that has just been received cannot be opened.
     #[error("the snapshot that was received cannot be opened: {0}")]
     Snapshot(#[from] quorate_mvcc::OpenError),
-    /// A member without peers has lost a segment. Its next start may find an older snapshot.
+    /// A segment is lost, and no peer has sent its store. The next start may find an older snapshot.
     #[error("the store is damaged beyond repair while it is open ({0})")]
     Unrepairable(Damage),
     /// The store is damaged, there is no other member, and nothing else on the disk has the record.

@@ -95,7 +95,8 @@ impl Member {
 
     fn next_to_apply(&mut self) -> Option<ApplyItem> {
         // The leader's snapshot replaces a lost segment just as well.
-        let needs_store = self.maintenance.has_lost_a_segment() && !self.snapshots.is_installing();
+        let needs_store =
+            self.maintenance.lost_segment().is_some() && !self.snapshots.is_installing();
         let queue = &mut self.core.consensus.apply_queue;
         queue.await_store(needs_store, self.core.now);
         if queue.is_paused { None } else { queue.take_next() }

@@ -530,6 +530,8 @@ impl Member {
         self.carry_out_actions();
         self.snapshots.request_peer_snapshot(&self.core, &mut self.actions);
         self.repair_from_peers.run_periodic_tasks(&self.core);
+        let lost = self.maintenance.lost_segment();
+        self.snapshots.halt_if_no_store_comes(lost, &self.core, &mut self.actions);
     }
 
     /// Runs after every input: applies entries, requests read indexes, answers confirmed reads, and

@@ -251,6 +251,20 @@ fn a_member_that_cannot_name_its_damaged_records_takes_a_peers_store_even_if_nob
     }
 }
 
+#[test]
+fn a_member_halts_for_a_lost_segment_if_no_peer_has_a_better_store() {
+    let mut group = aged(2, |config| config.snapshot_every = 5);
+    (0..2).for_each(|member| group.rot(member, &[".data", ".keys"]));
+    assert_eq!(look_after(&mut group, 16), None, "it asks first");
+    for _ in 0..16 {
+        group.now.0 += SECOND;
+        (0..2).for_each(|member| group.fire(member, Timer::Upkeep));
+        group.settle();
+    }
+    let halted = &group.halted[..];
+    assert!(matches!(halted, [(_, HaltReason::Unrepairable(_)), _]), "{halted:?}");
+}
+
 /// Demands that the member gets the others' store without halting, and keeps it across a restart.
 /// Returns how many offered snapshots it has loaded.
 fn recover(group: &mut Group, member: usize) -> u64 {

@@ -1,6 +1,6 @@
 //! StopsForItsDisk: a member halts only because its disk failed, is damaged or was replaced, never
 //! because it issued an invalid disk operation. It gives a record up only if it has no peer to ask,
-//! and cannot read that record itself.
+//! and cannot read that record itself. It gives a segment up only after it has tried to get a peer's store.
 
 use quorate_member::HaltReason;
 use quorate_mvcc::DamagedPart;
@@ -25,9 +25,16 @@ impl Invariant for StopsForItsDisk {
 
     #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
-        let Some(HaltReason::NoCopy(damage)) = &step.node.activity.halted else { return Ok(()) };
+        let (member, activity) = (run.member(), &step.node.activity);
+        if let Some(HaltReason::Unrepairable(damage)) = &activity.halted {
+            let has_tried = activity.has_wanted_store || step.node.member.is_receiving_snapshot();
+            let may_halt = has_tried || run.shadow.is_alone(member);
+            return ensure(may_halt, NAME, "asks-no-peer", &[&member], || {
+                format!("n{member} stops without asking a peer for its store\n  {damage}")
+            });
+        }
+        let Some(HaltReason::NoCopy(damage)) = &activity.halted else { return Ok(()) };
         let DamagedPart::Record { change: Some(change), .. } = &damage.part else { return Ok(()) };
-        let member = run.member();
         let copy = step.node.member.store().reader(step.disk).record_at(change);
         ensure(!matches!(copy, Ok(Some(_))), NAME, "gives-up-readable", &[&member], || {
             format!("n{member} stops for a record that it can still read\n  {damage}")
@@ -52,8 +59,7 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
             shadow.exceptions.allow(Exception::StopsAsSoleMember, is_lost)
         }
         HaltReason::Unrepairable(_) => {
-            let is_lost = is_in_store && shadow.is_alone(member);
-            shadow.exceptions.allow(Exception::StopsForDamage, is_lost)
+            shadow.exceptions.allow(Exception::StopsForDamage, is_in_store)
         }
         _ => false,
     };
@@ -62,9 +68,7 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         let why = match reason {
             HaltReason::Disk(_) => "because it has asked its disk for something invalid",
             HaltReason::AlreadyStarted(_) => "as if its disk had been replaced",
-            HaltReason::NoCopy(_) | HaltReason::Unrepairable(_) if is_in_store => {
-                "though it has a peer to ask"
-            }
+            HaltReason::NoCopy(_) if is_in_store => "though it has a peer to ask",
             _ if is_in_store => "though it could fetch another snapshot",
             _ if replica.had_damaged_store => "though it had repaired the damage to its store",
             _ => "though nothing has damaged its store",

@@ -253,8 +253,7 @@ fn stops_for_its_disk_reports_a_member_that_stops_after_a_wrong_request_to_its_d
     shadow.damage(0, FileKind::Store);
     assert_reports(check(&shadow, damaged()), halts_only_on_disk_fault::NAME, "cannot be opened");
     let keys = quorate_mvcc::Damage::of_keys(Default::default(), quorate_mvcc::Defect::Body);
-    let lost = HaltReason::Unrepairable(keys);
-    assert_reports(check(&shadow, lost), halts_only_on_disk_fault::NAME, "has a peer to ask");
+    assert_eq!(check(&shadow, HaltReason::Unrepairable(keys)), Ok(()));
     assert_reports(check(&shadow, gone()), halts_only_on_disk_fault::NAME, message);
 }
 

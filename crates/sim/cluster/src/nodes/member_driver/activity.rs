@@ -71,6 +71,8 @@ pub(crate) struct Activity {
     pub(crate) waits: Waits,
     /// Whether it made them while it repaired its store without peers.
     pub(crate) is_about_damage: bool,
+    /// Whether it has asked a peer for its store, in any step since its start.
+    pub(crate) has_wanted_store: bool,
     /// The first log entry that changed.
     pub(crate) changed_from: Option<LogIndex>,
     /// Whether a disk batch failed. Its writes may or may not be on the disk.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use quorate_engine::WorldTime;
 use quorate_member::{
-    LeaseResponse, PeerMessage, Privilege, Request, Response, ResponseBody, StreamResponse,
+    LeaseResponse, PeerMessage, Privilege, Request, Response, ResponseBody, StoreMessage,
+    StreamResponse,
 };
 use quorate_mvcc::StreamId;
 use quorate_oracle::etcd_model::{Kind, Route};
@@ -86,6 +87,10 @@ impl MemberNode {
     pub(super) fn note_message(&mut self, message: &PeerMessage) {
         let message = match message {
             PeerMessage::Raft { message, .. } => message,
+            PeerMessage::Store { message: StoreMessage::WantSnapshot { .. }, .. } => {
+                self.activity.has_wanted_store = true;
+                return;
+            }
             PeerMessage::Store { .. } => return,
             other => return self.activity.forwarded.push(other.clone()),
         };

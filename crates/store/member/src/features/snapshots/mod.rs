@@ -31,7 +31,7 @@ use quorate_vfs::DiskOp;
 
 use self::fetching::IncomingSnapshot;
 pub(crate) use self::fetching::Offer;
-use self::replace_damaged_store::OfferRequests;
+use self::replace_damaged_store::{OfferRequests, StoreWait};
 use self::sending::OutgoingSnapshot;
 use crate::action_queue::{Action, Actions};
 use crate::consensus::log_journal::{StoreBatch, StoredSnapshot};
@@ -58,6 +58,7 @@ pub(crate) struct Snapshots {
     /// damaged files.
     needs_new: bool,
     offer_requests: OfferRequests,
+    store_wait: Option<StoreWait>,
     /// How often a peer's snapshot replaced a store that could not be repaired.
     pub(crate) fetched: u64,
 }

@@ -8,15 +8,17 @@
 //!
 //! A *lost segment* takes the same way: one whose files are both damaged, or that keeps a received
 //! snapshot from loading. No entry may ever need it, so the member stops applying of its own accord,
-//! and waits for no repair.
+//! and waits for no repair. If no store comes, those of the peers may be damaged too. The member
+//! then halts, since only a start can go back to its older snapshot.
 
-use quorate_mvcc::SegmentId;
+use quorate_mvcc::{Damage, SegmentId};
 use quorate_raft::{LogIndex, NodeId, Snapshot};
 use quorate_vfs::Disk;
 
 use super::Snapshots;
 use super::fetching::{FetchStage, IncomingSnapshot, Offer, Source};
 use crate::action_queue::{Action, Actions};
+use crate::api::inputs_and_outputs::HaltReason;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
@@ -25,6 +27,18 @@ use crate::time::Time;
 
 /// A blocked member waits this many retry intervals for a repair before it requests a snapshot.
 const REPAIR_RETRIES: u64 = 8;
+/// A member with a lost segment halts after this many retry intervals in which no store got closer.
+const MAX_FRUITLESS_RETRIES: u32 = 12;
+
+/// A member's wait for a store that replaces a lost segment.
+#[derive(Debug)]
+pub(super) struct StoreWait {
+    /// The most bytes that a transfer has had.
+    received: u64,
+    /// The retry intervals since then, and when the last one ended. A jump of the clock is only one.
+    fruitless: u32,
+    counted_at: Time,
+}
 
 /// A blocked member's requests for a snapshot.
 #[derive(Debug, Default)]
@@ -36,6 +50,31 @@ pub(super) struct OfferRequests {
 }
 
 impl Snapshots {
+    /// Halts a member that has waited in vain for a store without the `lost` segment.
+    pub(crate) fn halt_if_no_store_comes(
+        &mut self,
+        lost: Option<&Damage>,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        // While a snapshot is written or loaded, the member waits only for its own disk.
+        let Some(lost) = lost.filter(|_| !self.is_writing()) else {
+            self.store_wait = None;
+            return;
+        };
+        let segments = self.incoming.as_ref().and_then(IncomingSnapshot::segments);
+        let received = segments.map_or(0, |segments| segments.received().0);
+        let anew = StoreWait { received, fruitless: 0, counted_at: core.now };
+        self.store_wait.take_if(|wait| wait.received < received);
+        let wait = self.store_wait.get_or_insert(anew);
+        if wait.counted_at.after(core.config.read_retry_ns) <= core.now {
+            (wait.fruitless, wait.counted_at) = (wait.fruitless + 1, core.now);
+        }
+        if wait.fruitless >= MAX_FRUITLESS_RETRIES {
+            actions.halt(HaltReason::Unrepairable(lost.clone()));
+        }
+    }
+
     /// Requests a peer's snapshot, if damage has blocked this member for too long.
     pub(crate) fn request_peer_snapshot(&mut self, core: &Core, actions: &mut Actions) {
         let Some(since) = core.consensus.apply_queue.blocked_since() else {

@@ -142,9 +142,10 @@ impl StoreMaintenance {
         keys.for_each(|known| known.is_of_received |= known.damage.segment == segment);
     }
 
-    /// Whether only another store can end the damage.
-    pub(crate) fn has_lost_a_segment(&self) -> bool {
-        self.damaged.iter().any(|known| known.is_lost_after(MAX_REBUILD_ATTEMPTS))
+    /// Damage that only another store can end.
+    pub(crate) fn lost_segment(&self) -> Option<&Damage> {
+        let lost = self.damaged.iter().find(|known| known.is_lost_after(MAX_REBUILD_ATTEMPTS));
+        lost.map(|known| &known.damage)
     }
 
     /// Takes one step of the pending compactions and schedules the next, so that requests run in

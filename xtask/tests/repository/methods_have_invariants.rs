@@ -46,7 +46,9 @@ fn each_method_is_listed_with_invariants_that_exist() {
         for invariant in cells[2].split(", ") {
             let exists = match invariant {
                 "none" => methods.iter().all(|method| UNJUDGED.contains(method)),
-                name => simulator.contains(&format!("const NAME: &str = \"{name}\";")),
+                name => ["const NAME: &str =", "invariant:"]
+                    .iter()
+                    .any(|field| simulator.contains(&format!("{field} \"{name}\""))),
             };
             assert!(exists, "{methods:?} need an invariant, and '{invariant}' is not one");
         }

@@ -265,6 +265,29 @@ fn a_member_halts_for_a_lost_segment_if_no_peer_has_a_better_store() {
     assert!(matches!(halted, [(_, HaltReason::Unrepairable(_)), _]), "{halted:?}");
 }
 
+#[test]
+fn a_member_with_a_lost_segment_outlasts_a_peer_that_sends_no_chunk() {
+    let mut group = aged(3, |config| config.snapshot_every = 5);
+    group.rot(2, &[".data", ".keys"]);
+    let mut silent = None;
+    for _ in 0..60 {
+        group.now.0 += SECOND;
+        (0..3).for_each(|member| group.fire(member, Timer::Upkeep));
+        group.fire(0, Timer::Heartbeat);
+        while group.sync_or_deliver() {
+            group.messages.retain(|it| match it {
+                PeerMessage::Store { to, message: StoreMessage::Fetch { .. }, .. } => {
+                    to != silent.get_or_insert(*to)
+                }
+                _ => true,
+            });
+        }
+        assert_eq!(group.halted, []);
+    }
+    assert!(silent.is_some());
+    assert_eq!(recover(&mut group, 2), 1);
+}
+
 /// Demands that the member gets the others' store without halting, and keeps it across a restart.
 /// Returns how many offered snapshots it has loaded.
 fn recover(group: &mut Group, member: usize) -> u64 {

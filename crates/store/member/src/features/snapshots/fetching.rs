@@ -103,6 +103,11 @@ fn is_offer_useful(index: LogIndex, retries: u32, core: &Core) -> bool {
     is_blocked && index > core.state.applied && retries <= MAX_CHUNK_RETRIES
 }
 
+/// The time after which a member repeats its request for a chunk.
+pub(super) fn chunk_retry_ns(core: &Core) -> u64 {
+    core.config.snapshot_retry_ns / 4
+}
+
 /// Whether a transfer still waits for the batch `after` to be durable.
 fn waits_for_disk(after: Option<StoreBatch>, core: &Core) -> bool {
     after.is_some_and(|batch| !core.consensus.journal.is_durable(batch))
@@ -268,6 +273,16 @@ impl Snapshots {
         }
     }
 
+    /// Whether a transfer waits for this member's own disk, and not for its sender.
+    pub(super) fn is_transfer_waiting_for_disk(&self, core: &Core) -> bool {
+        self.incoming.as_ref().is_some_and(|incoming| match incoming.stage {
+            FetchStage::Fetching { after, .. } => {
+                waits_for_disk(after, core) || core.disk_reads.is_waiting(Reader::Transfer)
+            }
+            FetchStage::Complete(_) => false,
+        })
+    }
+
     /// Repeats an unanswered request for a chunk, or drops a transfer that has become useless.
     pub(crate) fn retry_fetching(
         &mut self,
@@ -275,7 +290,7 @@ impl Snapshots {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let retry_ns = core.config.snapshot_retry_ns / 4;
+        let is_own_disk_slow = self.is_transfer_waiting_for_disk(core);
         let Some(incoming) = &mut self.incoming else { return };
         let is_useful = match incoming.source {
             // The log may have caught up without the snapshot.
@@ -286,13 +301,7 @@ impl Snapshots {
             self.incoming = None;
             return;
         }
-        if incoming.last_activity.after(retry_ns) > core.now {
-            return;
-        }
-        if let FetchStage::Fetching { after, .. } = incoming.stage
-            && (waits_for_disk(after, core) || core.disk_reads.is_waiting(Reader::Transfer))
-        {
-            // This member's own disk is slow, not the sender.
+        if is_own_disk_slow || incoming.last_activity.after(chunk_retry_ns(core)) > core.now {
             return;
         }
         if let (Source::Offer { retries, .. }, FetchStage::Fetching { .. }) =

@@ -16,7 +16,7 @@ use quorate_raft::{LogIndex, NodeId, Snapshot};
 use quorate_vfs::Disk;
 
 use super::Snapshots;
-use super::fetching::{FetchStage, IncomingSnapshot, Offer, Source};
+use super::fetching::{FetchStage, IncomingSnapshot, Offer, Source, chunk_retry_ns};
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::HaltReason;
 use crate::api::peer_store_messages::StoreMessage;
@@ -27,7 +27,8 @@ use crate::time::Time;
 
 /// A blocked member waits this many retry intervals for a repair before it requests a snapshot.
 const REPAIR_RETRIES: u64 = 8;
-/// A member with a lost segment halts after this many retry intervals in which no store got closer.
+/// A member with a lost segment halts after this many requests, for a store or a chunk, that have
+/// brought no store closer. That is enough to give two silent peers up.
 const MAX_FRUITLESS_RETRIES: u32 = 12;
 
 /// A member's wait for a store that replaces a lost segment.
@@ -58,7 +59,8 @@ impl Snapshots {
         actions: &mut Actions,
     ) {
         // While a snapshot is written or loaded, the member waits only for its own disk.
-        let Some(lost) = lost.filter(|_| !self.is_writing()) else {
+        let is_busy = self.is_writing() || self.is_transfer_waiting_for_disk(core);
+        let Some(lost) = lost.filter(|_| !is_busy) else {
             self.store_wait = None;
             return;
         };
@@ -67,7 +69,11 @@ impl Snapshots {
         let anew = StoreWait { received, fruitless: 0, counted_at: core.now };
         self.store_wait.take_if(|wait| wait.received < received);
         let wait = self.store_wait.get_or_insert(anew);
-        if wait.counted_at.after(core.config.read_retry_ns) <= core.now {
+        let retry_ns = match self.incoming {
+            Some(_) => chunk_retry_ns(core),
+            None => core.config.read_retry_ns,
+        };
+        if wait.counted_at.after(retry_ns) <= core.now {
             (wait.fruitless, wait.counted_at) = (wait.fruitless + 1, core.now);
         }
         if wait.fruitless >= MAX_FRUITLESS_RETRIES {

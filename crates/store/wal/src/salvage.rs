@@ -31,6 +31,7 @@ pub struct Salvaged {
 
 /// The intact entries with an index above `after`, in the order in which they were written. It reads
 /// the log's segments and its [`set_aside_segments`], but none with other `metadata`. Changes nothing.
+/// If two reads differ, the entries of the second follow those of the first.
 ///
 /// # Errors
 /// If the directory cannot be listed. A file that cannot be read has no entries.
@@ -45,16 +46,30 @@ pub fn salvage(
         Some((SegmentName::parse(name)?, file))
     }));
     segments.sort_unstable();
+    // A read that fails or goes astray once must not hide the last copy of an entry.
+    let [mut found, again] = [(); 2].map(|()| read_segments(disk, &segments, metadata, after));
+    if again != found {
+        found.extend(again);
+    }
+    Ok(found)
+}
+
+fn read_segments(
+    disk: &dyn ReadDisk,
+    segments: &[(SegmentName, DiskPath)],
+    metadata: &[u8],
+    after: u64,
+) -> Vec<Salvaged> {
     let mut reader =
         SalvageReader { after, chain: None, unbroken: EntryRange::unknown(), found: Vec::new() };
     for (name, file) in segments {
-        let end = disk.data_end(&file);
-        let bytes = end.and_then(|end| read_past_bad_sectors(disk, &file, 0, end as usize));
+        let end = disk.data_end(file);
+        let bytes = end.and_then(|end| read_past_bad_sectors(disk, file, 0, end as usize));
         if let Some(bytes) = bytes.ok().filter(|bytes| !is_of_another_log(bytes, metadata)) {
             reader.read_segment(&bytes, name.sequence);
         }
     }
-    Ok(reader.found)
+    reader.found
 }
 
 /// The segments that were set aside as damaged.

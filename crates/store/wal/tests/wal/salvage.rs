@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::raftpb::EntryType;
+use quorate_vfs::DiskFailure;
 use quorate_wal::{Salvaged, SnapshotId, salvage};
 
 use super::*;
@@ -50,6 +51,16 @@ fn place_of(disk: &MemDisk, text: &str) -> (DiskPath, usize) {
         Some((file, at))
     };
     segments(disk).into_iter().find_map(find).expect("the log has the text")
+}
+
+#[test]
+fn a_misdirected_read_costs_no_entry() {
+    for place in 0..8 {
+        let (mut disk, had) = written();
+        disk.arm(DiskFailure::MisdirectedRead { dir: dir(), place });
+        assert_eq!(links(&salvaged(&disk), &had).len(), had.len());
+        assert!(disk.has_misread(&dir()));
+    }
 }
 
 #[test]

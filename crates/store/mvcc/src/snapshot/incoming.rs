@@ -388,11 +388,16 @@ impl Incoming {
             return Ok(resumed);
         }
         let (file, _) = self.files(number);
-        let data = disk.read(&file, 0, extent.len as usize)?;
-        if (data.len() as u64, crc32c::crc32c(&data)) != (extent.len, extent.crc) {
-            // The disk has misdirected the read.
-            return Ok(IncomingSegment::new(number, &self.manifest.segments[number], true));
-        }
+        let data = match disk.read(&file, 0, extent.len as usize) {
+            Ok(data) if (data.len() as u64, crc32c::crc32c(&data)) == (extent.len, extent.crc) => {
+                data
+            }
+            // The disk has failed or misdirected the read, and the peer still has these records.
+            Ok(_) | Err(DiskError::Io { .. }) => {
+                return Ok(IncomingSegment::new(number, &self.manifest.segments[number], true));
+            }
+            Err(error) => return Err(error),
+        };
         self.pending_ops.push(DiskOp::Write { file, offset: 0, data });
         Ok(resumed)
     }

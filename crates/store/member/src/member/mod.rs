@@ -350,7 +350,8 @@ impl Member {
         self.disk_stall.advance_clock(&self.core);
     }
 
-    /// Serves the checks against members that have forgotten, and the repair of holes. Returns whether the message goes on.
+    /// Serves the checks against members that have forgotten, and the repair of holes. Returns whether
+    /// the message goes on.
     fn compare_logs(&mut self, message: &mut PeerMessage) -> bool {
         let Member { core, actions, first_start, peer_logs, repair_from_peers, .. } = self;
         if let PeerMessage::Raft { message, .. } = message {

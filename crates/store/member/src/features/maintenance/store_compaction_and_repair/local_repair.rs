@@ -25,9 +25,9 @@ use crate::core::Core;
 use crate::features::snapshots::Snapshots;
 use crate::layout::LOST_RECORD_FILE;
 
-/// The member halts after this many failures to rebuild a keys file. One failure may be a
+/// A member without peers halts after this many failures to rebuild a keys file. One failure may be a
 /// misdirected read.
-const MAX_REBUILD_ATTEMPTS: u32 = 2;
+const MAX_REBUILD_ATTEMPTS_ALONE: u32 = 2;
 
 /// A record without any copy. The member halts once the marker file is durable.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl StoreMaintenance {
             let damage = known.damage.clone();
             self.write_loss_marker(damage, core);
         } else if let Some(known) =
-            self.damaged.iter().find(|known| known.is_lost_after(MAX_REBUILD_ATTEMPTS))
+            self.damaged.iter().find(|known| known.is_lost_after(MAX_REBUILD_ATTEMPTS_ALONE))
         {
             // A restart can recover the keys from an older snapshot.
             actions.halt(HaltReason::Unrepairable(known.damage.clone()));

@@ -81,6 +81,7 @@ pub use lease::{
 pub use manifest::{Manifest, ManifestError};
 pub use options::StoreOptions;
 pub use range::KeySize;
+pub use range::prev_kv_sizing::PrevKvSizing;
 pub use repair::RepairError;
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,

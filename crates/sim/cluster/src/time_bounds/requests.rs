@@ -42,6 +42,8 @@ impl Requests {
                     | Request::Lease(
                         LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. },
                     ) => Kind::Read,
+                    // The member may first have to size its answer, in steps.
+                    Request::DeleteRange(delete) if delete.prev_kv => Kind::Other,
                     // A write with a token may have to wait for a read index first, and so does any
                     // write at a starting member.
                     Request::Put(_) | Request::DeleteRange(_)

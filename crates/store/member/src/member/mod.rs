@@ -238,7 +238,13 @@ impl Member {
             }
             Input::Request { token, credential, request } => {
                 let deadline = self.core.now.after(self.core.config.request_timeout_ns);
-                self.handle_request(ClientRequest { token, credential, request, deadline });
+                self.handle_request(ClientRequest {
+                    token,
+                    credential,
+                    request,
+                    deadline,
+                    sizing: None,
+                });
             }
             Input::Watch { stream, request } => {
                 let (tokens, actions) = (&mut self.requests.tokens, &mut self.actions);

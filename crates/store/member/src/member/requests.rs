@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_auth::{AuthRevision, Error as AuthError, Request as AuthRequest};
-use quorate_mvcc::Damage;
+use quorate_mvcc::{Damage, PrevKvSizing};
 use quorate_raft::{NodeId, RaftEvent, ReadId};
 use quorate_vfs::Disk;
 
@@ -72,7 +72,7 @@ impl Member {
 
     /// Identifies the user of a write, checks the limits, and proposes or forwards the write.
     fn write(&mut self, client: ClientRequest) -> Result<(), Error> {
-        let ClientRequest { token, credential, request, deadline } = client;
+        let ClientRequest { token, credential, request, deadline, sizing } = client;
         let identity = identify(&mut self.requests.tokens, credential.as_deref(), &self.core)?;
         if let Request::Members(members) = &request
             && let Err(taken) = self.check_founders_urls(members)
@@ -95,11 +95,21 @@ impl Member {
         self.carry_out_actions();
         checked?;
         let Member { core, requests, .. } = self;
-        if let Request::DeleteRange(delete) = &request
-            && core.state.store.prev_kvs_exceed(delete, core.config.max_answer_bytes)
-        {
-            core.state.caught_up()?.permit(identity.as_ref(), &request)?;
-            return Err(Error::AnswerTooLarge { took_effect: false });
+        if let Request::DeleteRange(delete) = &request {
+            let begin = || PrevKvSizing::new(delete, core.config.max_answer_bytes);
+            let mut sizing = sizing.map_or_else(begin, |sizing| *sizing);
+            let Some(is_too_large) = sizing.exceeds(&core.state.store, core.step_limit) else {
+                let sizing = Some(Box::new(sizing));
+                let client = ClientRequest { token, credential, request, deadline, sizing };
+                requests.reads.push_confirmed(core.state.applied, Read::Client(client));
+                self.actions.continue_work();
+                self.carry_out_actions();
+                return Ok(());
+            };
+            if is_too_large {
+                core.state.caught_up()?.permit(identity.as_ref(), &request)?;
+                return Err(Error::AnswerTooLarge { took_effect: false });
+            }
         }
         if core.unwritten_bytes() >= core.config.max_unwritten_bytes {
             return Err(Error::TooManyRequests);
@@ -226,7 +236,10 @@ impl Member {
                 read if waits_for_long_write(&read, &self.core.state) => {
                     self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
                 }
-                Read::Client(client) if !client.request.is_read_only() => {
+                Read::Client(client)
+                    if !client.request.is_read_only()
+                        && (client.sizing.is_none() || !budget.is_spent(self.store())) =>
+                {
                     // The read index is applied, so the write's token is now known or invalid.
                     let token = client.token;
                     if let Err(error) = self.write(client) {

@@ -5,6 +5,7 @@
 //! arrived before its request, since on a slow network every answer is late. It never confirms
 //! later reads, for which it may be stale (etcd's issue 20418).
 
+use quorate_mvcc::PrevKvSizing;
 use quorate_raft::{LogIndex, ReadId};
 
 use crate::api::leases::LeaseState;
@@ -15,7 +16,7 @@ use crate::time::Time;
 /// A request that waits for a read index.
 #[derive(Debug)]
 pub(crate) enum Read {
-    /// A client's read, or a write whose token this member does not know yet.
+    /// A client's read, or a write whose token this member does not know yet, or whose answer it sizes.
     Client(ClientRequest),
     /// A lease query of a client or a peer.
     Lease(LeaseQuery),
@@ -40,6 +41,8 @@ pub(crate) struct ClientRequest {
     pub(crate) credential: Option<String>,
     pub(crate) request: Request,
     pub(crate) deadline: Time,
+    /// How far the answer to a large delete has been sized.
+    pub(crate) sizing: Option<Box<PrevKvSizing>>,
 }
 
 /// Beyond this many unanswered requests the oldest is dropped, and its reads move to the next.

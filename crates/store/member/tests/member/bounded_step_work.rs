@@ -264,6 +264,37 @@ fn only_a_permitted_renewal_that_times_out_behind_deletions_extends_its_lease() 
     }
 }
 
+/// Three members with a thousand keys, which the delete of "k".."l" has in one revision.
+fn crowded(adjust: fn(&mut Config)) -> Group {
+    let mut group = Group::with(3, adjust);
+    group.campaign(0);
+    group.settle();
+    let put = |number| PutRequest { key: format!("k{number:03}").into(), ..PutRequest::default() };
+    let batch = |first| Vec::from_iter((first..first + 100).map(|it| RequestOp::Put(put(it))));
+    let txn = |success| Request::Txn(TxnRequest { success, ..TxnRequest::default() });
+    group.write((0..1_000).step_by(100).map(batch).map(txn));
+    group
+}
+
+#[test]
+fn the_answer_to_a_large_delete_is_sized_in_steps_before_it_has_any_effect() {
+    let small_answers: fn(&mut Config) = |config| config.max_answer_bytes = 100_000;
+    for (adjust, fits) in [(small_answers, false), (|_| {}, true)] {
+        let mut group = crowded(adjust);
+        group.members[0].set_step_limit(STEP_LIMIT);
+        let (before, last) = (group.members[0].work_done(), group.members[0].applied());
+        let all = DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: true };
+        let token = group.ask(0, Request::DeleteRange(all));
+        assert!(group.members[0].work_done() - before < 4 * STEP_LIMIT);
+        work(&mut group, 0, 10_000);
+        match group.answer(token).map(|response| response.body) {
+            Ok(ResponseBody::DeleteRange(it)) => assert!(fits && it.prev_kvs.len() == 1_000),
+            other => assert_eq!(other, Err(Error::AnswerTooLarge { took_effect: false })),
+        }
+        assert_eq!(group.members[0].applied() > last, fits);
+    }
+}
+
 #[test]
 fn a_backlog_is_applied_in_steps() {
     let mut group = Group::led(1);

@@ -10,6 +10,7 @@
 //! change. An immediate read takes the same steps with an unlimited budget.
 
 pub(crate) mod cost_estimate;
+pub(crate) mod prev_kv_sizing;
 pub(crate) mod revision_view;
 mod sort;
 
@@ -22,7 +23,7 @@ use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::range::revision_view::{RemainingKeys, View, WalkControl};
 use crate::range::sort::Sort;
-use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
+use crate::request::{RangeRequest, SortOrder, SortTarget};
 use crate::response::{KeyValue, RangeResponse};
 use crate::response_limit::{KEY_VALUE_BYTES, ResponseLimit};
 use crate::revision::Revision;
@@ -99,18 +100,6 @@ impl WholeRange {
             ..self.read.outline(current)
         }))
     }
-}
-
-/// Whether the previous key-values of a delete exceed `bytes`.
-pub(crate) fn prev_kvs_exceed(
-    keyspace: &Keyspace,
-    request: &DeleteRangeRequest,
-    bytes: u64,
-) -> bool {
-    let range = KeyRange::new(&request.key, &request.range_end);
-    let found = keyspace.index().find(range, keyspace.current());
-    let mut response_limit = ResponseLimit::Within(bytes);
-    request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !response_limit.take(cost))
 }
 
 /// Computes the size of a key-value in some encoding, from its other fields and the length of its

@@ -7,7 +7,6 @@ use crate::incremental_delete::{self, Deleted, Deletion, LongWrite};
 use crate::lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
 };
-use crate::range;
 use crate::request::{DeleteRangeRequest, PutRequest, TxnRequest};
 use crate::response::{DeleteRangeResponse, PutResponse, TxnResponse};
 use crate::response_limit::ResponseLimit;
@@ -93,13 +92,6 @@ impl Store {
         request: &LeaseRevokeRequest,
     ) -> Result<LeaseRevokeResponse, Error> {
         self.applier(&MemDisk::new()).revoke_lease(request).map_err(Failure::refusal)
-    }
-
-    /// Whether the response to a delete would have more than `bytes` bytes of previous key-values,
-    /// as the store is now. The index answers this without a read.
-    #[must_use]
-    pub fn prev_kvs_exceed(&self, request: &DeleteRangeRequest, bytes: u64) -> bool {
-        range::prev_kvs_exceed(&self.keyspace, request, bytes)
     }
 
     /// Whether a request's deletions may take more than `work` units. The check itself takes less.

@@ -2,7 +2,9 @@
 
 use quorate_drill_kit::verdict::{at_most, require, same};
 use quorate_drill_kit::{Breach, Checked, Drill};
-use quorate_mvcc::{CompareTarget, Failure, RangeRequest, RangeResponse, RequestOp, ResponseOp};
+use quorate_mvcc::{
+    CompareTarget, Failure, PrevKvSizing, RangeRequest, RangeResponse, RequestOp, ResponseOp,
+};
 use quorate_mvcc_reference::Part;
 
 use super::answers::{self, Answer, Bounds, is_filtered, is_sorted, sort_memory};
@@ -88,7 +90,10 @@ pub(super) fn write(drill: &mut Drill, harness: &mut StoreHarness) -> Checked {
         memory.high = u64::MAX;
     }
     let foreseen = match (&operation, limit) {
-        (RequestOp::DeleteRange(it), Some(limit)) => Some(harness.store.prev_kvs_exceed(it, limit)),
+        (RequestOp::DeleteRange(it), Some(limit)) => {
+            let mut sizing = PrevKvSizing::new(it, limit);
+            std::iter::repeat_with(|| sizing.exceeds(&harness.store, 1)).flatten().next()
+        }
         _ => None,
     };
     let answer = apply_despite_damage(drill, harness, &operation, limit)?;

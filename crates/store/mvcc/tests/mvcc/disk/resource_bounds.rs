@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use quorate_mvcc::{
-    DeleteRangeRequest, Failure, PutRequest, RangeRequest, RequestOp, Revision, SortOrder,
-    SortTarget, Store, StoreOptions, TxnRequest,
+    DeleteRangeRequest, Failure, PrevKvSizing, PutRequest, RangeRequest, RequestOp, Revision,
+    SortOrder, SortTarget, Store, StoreOptions, TxnRequest,
 };
 use quorate_mvcc_drills::harness::{RecordingDisk, Request, all_keys};
 use quorate_vfs::{DiskOp, ReadDisk};
@@ -187,7 +187,8 @@ fn the_limit_on_responses_does_not_affect_what_a_request_changes() {
     ];
     let txn = TxnRequest { success, ..TxnRequest::default() };
     let (mut whole, mut lean) = (filled(300, 2), filled(300, 2));
-    assert!(whole.0.prev_kvs_exceed(&delete, 10_000) && !whole.0.prev_kvs_exceed(&delete, 1 << 20));
+    let exceeds = |bytes| PrevKvSizing::new(&delete, bytes).exceeds(&whole.0, u64::MAX);
+    assert_eq!([10_000, 1 << 20].map(exceeds), [Some(true), Some(false)]);
     assert!(whole.0.applier(&whole.1).txn(&txn).is_ok());
     let mut applier = lean.0.applier(&lean.1).answering_within(10_000);
     assert_eq!(applier.txn(&txn), Err(Failure::TooLarge));

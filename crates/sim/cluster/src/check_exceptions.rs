@@ -121,9 +121,6 @@ exceptions! {
     /// StopsForItsDisk: a member has lost a segment, and has no peer or has asked in vain for a store.
     /// It halts, since only a start goes back to an older snapshot.
     StopsForDamage,
-    /// BoundedSteps: the step sizes the answer of a delete with `prev_kv`, or gathers a whole revision
-    /// for a watcher that is behind.
-    IndivisibleWork,
     /// StepsDoNotWait: a member without peers searches its disk for a lost record in one step.
     ReadNotDeferred,
 }

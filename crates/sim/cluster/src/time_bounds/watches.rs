@@ -61,9 +61,11 @@ impl Watches {
     pub(super) fn check(&mut self, member: &Member, blocked_at: Instant, clock: &mut Clock) {
         let (watches, head) = (member.watches(), member.store().revision());
         for (id, stream) in self.0.iter_mut().filter(|(_, stream)| stream.window > 0) {
-            let positions =
-                stream.responses.keys().filter_map(|watch| watches.position(*id, *watch));
-            let behind = positions.filter(|next| *next <= head).map(|next| next.0).sum();
+            let progress = |watch: &WatchId| {
+                let next = watches.position(*id, *watch).filter(|next| *next <= head)?;
+                Some((next.0 << 32) + i64::from(watches.passed_changes(*id, *watch)))
+            };
+            let behind = stream.responses.keys().filter_map(progress).sum();
             if stream.behind.0 != behind {
                 stream.behind = (behind, clock.now);
             }

@@ -6,8 +6,8 @@ use quorate_member::{
     StreamRequest, Timer,
 };
 use quorate_mvcc::{
-    DeleteRangeRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, StreamId,
-    Ttl, TxnRequest, WatchNews, WatchRequest,
+    DeleteRangeRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, Revision,
+    StreamId, Ttl, TxnRequest, WatchNews, WatchRequest,
 };
 use quorate_raft::NodeId;
 
@@ -292,6 +292,49 @@ fn the_answer_to_a_large_delete_is_sized_in_steps_before_it_has_any_effect() {
             other => assert_eq!(other, Err(Error::AnswerTooLarge { took_effect: false })),
         }
         assert_eq!(group.members[0].applied() > last, fits);
+    }
+}
+
+#[test]
+fn a_watcher_that_is_behind_gets_a_large_revision_whole_and_in_short_turns() {
+    let mut group = crowded(|config| {
+        config.watches.read_bytes = 512;
+        config.store.flush_bytes = 1_024;
+    });
+    group.ask(0, delete("k", "l"));
+    group.settle();
+    while group.members[0].has_pending_work() {
+        group.fire(0, Timer::Compaction);
+        group.settle();
+    }
+    group.write([put("k", "later")]);
+    let last = group.members[0].store().revision();
+    let watch = |group: &mut Group, stream, start| {
+        let (key, range_end) = ("k".into(), "l".into());
+        let watch = WatchRequest { key, range_end, start: Some(start), ..WatchRequest::default() };
+        for request in [StreamRequest::Room(1 << 30), StreamRequest::Create(watch)] {
+            group.input(0, Input::Watch { stream: StreamId(stream), request });
+        }
+    };
+    let deleted = Revision(last.0 - 1);
+    watch(&mut group, 1, deleted);
+    for turn in 0..1_000 {
+        // These come while the first is within the revision, so they cannot join it.
+        if turn == 30 {
+            watch(&mut group, 2, deleted);
+            watch(&mut group, 3, last);
+        }
+        let before = group.members[0].work_done();
+        group.fire(0, Timer::Watches);
+        assert!(group.members[0].work_done() - before < 8 * STEP_LIMIT, "in turn {turn}");
+    }
+    for (stream, expected) in [(1, &[1_000, 1][..]), (2, &[1_000, 1]), (3, &[1])] {
+        let told = group.told.remove(&(0, StreamId(stream))).expect("it has responses");
+        let counts = told.iter().filter_map(|response| match &response.news {
+            WatchNews::Events { events, .. } => Some(events.len()),
+            _ => None,
+        });
+        assert_eq!(Vec::from_iter(counts), expected);
     }
 }
 

@@ -19,7 +19,6 @@ use quorate_vfs::Disk;
 use crate::error::Failure;
 use crate::index::VisibleKey;
 use crate::index::key_index::KeyMetadata;
-use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::range::revision_view::{RemainingKeys, View, WalkControl};
 use crate::range::sort::Sort;

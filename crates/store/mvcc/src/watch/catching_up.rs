@@ -10,10 +10,14 @@ use quorate_vfs::Disk;
 use super::delivery::EventBatch;
 use super::watcher_index::{WatchedKeys, WatcherIndex};
 use super::{CancelReason, WatcherId, WatcherState, Watches};
-use crate::revision::Revision;
-use crate::revision_log::Record;
+use crate::revision::{ChangeRevision, Revision};
 use crate::revision_log::damage::{Damage, DamagedPart};
+use crate::revision_log::{Record, WalkPosition};
 use crate::store::Store;
+
+/// So many cohorts take turns at gathering large revisions. Each holds a copy of the events, so a
+/// further one keeps its turn until it is done.
+const MAX_GATHERING_COHORTS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CohortId(u64);
@@ -23,7 +27,19 @@ pub(super) struct CohortId(u64);
 struct Cohort {
     /// The revision that comes next.
     position: Revision,
+    /// Where its last turn has ended, if that was within a revision.
+    bookmark: Option<Bookmark>,
     index: WatcherIndex,
+}
+
+/// The last change that a turn has read, and the place after it.
+type Bookmark = (ChangeRevision, WalkPosition);
+
+impl Cohort {
+    /// Whether it has passed a part of its next revision, which a newcomer would miss.
+    fn is_gathering(&self) -> bool {
+        self.bookmark.is_some_and(|(last, _)| last.main >= self.position)
+    }
 }
 
 /// All cohorts.
@@ -79,15 +95,22 @@ impl Cohorts {
     fn begin(&mut self, position: Revision) -> CohortId {
         self.last_id += 1;
         let id = CohortId(self.last_id);
-        self.add(id, Cohort { position, index: WatcherIndex::default() });
+        self.add(id, Cohort { position, bookmark: None, index: WatcherIndex::default() });
         id
     }
 
-    /// Adds a cohort at the end of the queue.
+    /// Adds a cohort to the queue.
     fn add(&mut self, id: CohortId, cohort: Cohort) {
-        self.by_position.entry(cohort.position).or_insert(id);
+        let gathering = || self.by_id.values().filter(|other| other.is_gathering()).count();
+        match cohort.is_gathering() {
+            true if gathering() >= MAX_GATHERING_COHORTS => self.turns.push_front(id),
+            true => self.turns.push_back(id),
+            false => {
+                self.by_position.entry(cohort.position).or_insert(id);
+                self.turns.push_back(id);
+            }
+        }
         self.by_id.insert(id, cohort);
-        self.turns.push_back(id);
     }
 
     fn take(&mut self, id: CohortId) -> Option<Cohort> {
@@ -127,13 +150,33 @@ impl Cohorts {
         self.blocked.insert(id);
         id
     }
+
+    /// Lets the cohorts that were blocked at `position` since the id `known` repeat only one turn.
+    fn set_bookmarks(&mut self, known: CohortId, position: Revision, bookmark: Option<Bookmark>) {
+        let newer = self.by_id.range_mut(CohortId(known.0 + 1)..).map(|(_, cohort)| cohort);
+        newer.filter(|it| it.position == position).for_each(|it| it.bookmark = bookmark);
+    }
+}
+
+/// What a turn has read or gathered.
+#[derive(Clone, Copy, Default)]
+struct Load {
+    bytes: u64,
+    events: usize,
 }
 
 /// The position at which a cohort's turn ended.
 struct TurnEnd {
     next: Revision,
+    bookmark: Option<Bookmark>,
     /// The next record is damaged, and its key is unknown.
     is_blocked: bool,
+}
+
+impl TurnEnd {
+    fn before(next: Revision) -> TurnEnd {
+        TurnEnd { next, bookmark: None, is_blocked: false }
+    }
 }
 
 impl Watches {
@@ -208,23 +251,37 @@ impl Watches {
         }
         let mut batch = EventBatch::default();
         let reached = self.read_turn(id, &mut cohort, &mut batch, store, disk);
-        cohort.position = reached.next;
         let damage = std::mem::take(&mut batch.damage);
+        let (known, begin, bookmark) =
+            (CohortId(self.cohorts.last_id), cohort.position, cohort.bookmark);
+        cohort.position = reached.next;
+        cohort.bookmark = reached.bookmark;
+        match reached.bookmark {
+            Some((last, _)) if cohort.is_gathering() => {
+                self.keep_part(last, &mut batch, &cohort.index)
+            }
+            _ => self.add_kept_parts(id, reached.next, &mut batch),
+        }
         self.deliver(batch, &mut cohort.index);
+        self.place_after_turn(id, cohort, reached.is_blocked);
+        self.cohorts.set_bookmarks(known, begin, bookmark);
+        damage
+    }
+
+    fn place_after_turn(&mut self, id: CohortId, cohort: Cohort, is_blocked: bool) {
         if cohort.index.len() == 0 {
-            return damage;
+            return;
         }
         if cohort.position > self.head {
             for id in cohort.index.ids() {
                 self.synced.insert(&self.watchers[&id].keys, id);
                 self.set_state(id, WatcherState::Synced, cohort.position);
             }
-        } else if reached.is_blocked {
+        } else if is_blocked {
             self.block(cohort.position, &cohort.index.ids());
         } else {
             self.cohorts.add(id, cohort);
         }
-        damage
     }
 
     /// Reads the log from a cohort's position on, and gathers the events of its watchers.
@@ -237,8 +294,15 @@ impl Watches {
         disk: &dyn Disk,
     ) -> TurnEnd {
         let begin = cohort.position;
-        let mut walk = store.keyspace().log().walk(begin);
-        let (mut read, mut present) = (0, None);
+        let log = store.keyspace().log();
+        let mut walk = match cohort.bookmark {
+            Some((last, position)) => log.resume_walk(last, position),
+            None => log.walk(begin),
+        };
+        let resumed_in = cohort.bookmark.map(|(last, _)| last.main);
+        let (mut read, mut present) = (0, resumed_in);
+        // What the turn had taken before the present revision, and the last record of that revision.
+        let (mut before, mut bookmark) = (Load::default(), None);
         loop {
             let is_wanted = |record: &Record| {
                 (begin..=self.head).contains(&record.revision.main)
@@ -247,16 +311,14 @@ impl Watches {
             let record = match walk.next(disk, is_wanted) {
                 Ok(Some(record)) if record.revision.main <= self.head => record,
                 // Later records are parts of a long write that has not ended.
-                Ok(_) => {
-                    return TurnEnd { next: self.head.next(), is_blocked: false };
-                }
+                Ok(_) => return TurnEnd::before(self.head.next()),
                 Err(damage) => {
                     let DamagedPart::Record { change: Some(change), .. } = &damage.part else {
                         // The damaged record may belong to the last revision that was read.
                         let next = present.map_or(begin, |present: Revision| present.max(begin));
                         batch.cut(next);
                         batch.damage.push(damage);
-                        return TurnEnd { next, is_blocked: true };
+                        return TurnEnd { is_blocked: true, ..TurnEnd::before(next) };
                     };
                     batch.stop_watchers_of(&change.key, change.revision, &cohort.index);
                     batch.damage.push(damage);
@@ -264,22 +326,34 @@ impl Watches {
                 }
             };
             let revision = record.revision.main;
+            // A small record may come with a large previous value.
+            let load = Load { bytes: read.max(batch.bytes), events: batch.len() };
             if present != Some(revision) {
-                // A small record may come with a large previous value.
-                let is_over = read.max(batch.bytes) >= self.options.read_bytes
-                    || batch.len() >= self.options.gathered_events;
+                let is_over = resumed_in.is_some() || self.fills_turn(Load::default(), load);
                 // The turn ends where the next one can continue.
                 if is_over && (walk.mark(revision) || revision > begin) {
-                    return TurnEnd { next: revision.max(begin), is_blocked: false };
+                    return TurnEnd::before(revision.max(begin));
                 }
-                self.absorb_cohorts(id, cohort, walk.last_skipped(), revision);
-                present = Some(revision);
+                let passed = walk.last_skipped().max(resumed_in.unwrap_or_default());
+                self.absorb_cohorts(id, cohort, passed, revision);
+                (present, before) = (Some(revision), load);
+            } else if bookmark.is_some() && self.fills_turn(before, load) {
+                // This revision alone is too large, and begins the next turn if it has not this one.
+                batch.cut(revision.max(begin.next()));
+                let bookmark = bookmark.filter(|_| revision <= begin);
+                return TurnEnd { bookmark, ..TurnEnd::before(revision.max(begin)) };
             }
+            bookmark = Some((record.revision, walk.position()));
             read += u64::from(record.frame_len());
             if revision >= begin {
                 batch.add(&record, &cohort.index, &self.watchers, store, disk);
             }
         }
+    }
+
+    fn fills_turn(&self, before: Load, after: Load) -> bool {
+        after.bytes - before.bytes >= self.options.read_bytes
+            || after.events - before.events >= self.options.gathered_events
     }
 
     /// Absorbs the cohorts at the positions that this one passes, up to `through`. Cohorts at or
@@ -310,7 +384,7 @@ impl Watches {
         for id in watchers {
             index.insert(&self.watchers[id].keys, *id);
         }
-        let cohort = self.cohorts.block(Cohort { position, index });
+        let cohort = self.cohorts.block(Cohort { position, bookmark: None, index });
         for id in watchers {
             self.set_state(*id, WatcherState::Behind(cohort), position);
             self.release_credit(*id);

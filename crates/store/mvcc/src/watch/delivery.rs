@@ -20,11 +20,11 @@ use crate::store::Store;
 /// Events to deliver, in the order of the changes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct EventBatch {
-    events: Vec<(WatcherId, Arc<ChangeEvent>)>,
+    pub(super) events: Vec<(WatcherId, Arc<ChangeEvent>)>,
     /// The size of the events in memory, in bytes: with previous values, and each event once.
     pub(super) bytes: u64,
     /// The watchers that a damaged record blocks, each with the record's revision.
-    stopped: BTreeMap<WatcherId, Revision>,
+    pub(super) stopped: BTreeMap<WatcherId, Revision>,
     /// The damage that keeps events from being built.
     pub(super) damage: Vec<Damage>,
     /// The first revision with a previous value that was not ready.
@@ -169,7 +169,8 @@ impl Watcher {
     fn wants(&self, record: &Record) -> bool {
         let is_filtered =
             if record.is_tombstone { self.request.no_delete } else { self.request.no_put };
-        record.revision.main >= self.from && !is_filtered
+        let is_new = Some(record.revision) > self.gathered_through;
+        record.revision.main >= self.from && is_new && !is_filtered
     }
 }
 

@@ -24,17 +24,20 @@
 //! ```
 //!
 //! An event is built once for all its watchers. The events of one revision are sent together, also
-//! where a turn ends: positions lie between revisions. A damaged record blocks the watchers of its
+//! where a turn ends: positions lie between revisions, and a watcher keeps the events of a large one
+//! until it has all (`large_revisions`). A damaged record blocks the watchers of its
 //! key until it is repaired, and no others.
 
 mod catching_up;
 mod delivery;
 mod flow_control;
 mod incremental_delete_events;
+mod large_revisions;
 mod messages;
 mod watcher_index;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use self::catching_up::{CohortId, Cohorts};
 use self::flow_control::{Credit, Rank};
@@ -43,14 +46,14 @@ pub use self::messages::{
     CancelReason, ChangeEvent, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
 use self::watcher_index::{WatchedKeys, WatcherIndex};
-use crate::revision::Revision;
+use crate::revision::{ChangeRevision, Revision};
 use crate::store::Store;
 
 /// The limits for serving watchers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WatchOptions {
     /// The maximum bytes that one turn reads from the log, or gathers as events. A turn may exceed
-    /// it by one revision, whose events are sent together.
+    /// it by as much again, to reach the end of a revision.
     pub read_bytes: u64,
     /// A turn ends before the next revision once it has gathered this many events: they are in
     /// memory until they are delivered.
@@ -85,6 +88,8 @@ struct Watcher {
     request: WatchRequest,
     /// The watcher needs no events below this revision.
     from: Revision,
+    /// The last change of a large revision that it has gathered.
+    gathered_through: Option<ChangeRevision>,
     state: WatcherState,
     rank: Rank,
     /// Whether the watcher has received no events since the last round of progress notifications.
@@ -124,6 +129,8 @@ pub struct Watches {
     /// The events of a long write that is in progress.
     parts: Option<LongWriteEvents>,
     cohorts: Cohorts,
+    /// The events of the watchers that are within a large revision.
+    gathered: BTreeMap<WatcherId, Vec<Arc<ChangeEvent>>>,
     /// Streams that have both credit and waiting watchers.
     with_credit: BTreeSet<StreamId>,
     /// Streams that asked for their progress and were not answered yet.
@@ -143,6 +150,7 @@ impl Watches {
             synced: WatcherIndex::default(),
             parts: None,
             cohorts: Cohorts::default(),
+            gathered: BTreeMap::new(),
             with_credit: BTreeSet::new(),
             progress_requests: BTreeSet::new(),
             responses: VecDeque::new(),
@@ -202,6 +210,10 @@ impl Watches {
     pub fn audit(&self) {
         self.synced.audit();
         self.cohorts.audit();
+        for id in self.gathered.keys() {
+            let is_behind = matches!(self.watchers[id].state, WatcherState::Behind(_));
+            assert!(is_behind, "only a watcher that catches up keeps events");
+        }
         for stream in self.with_credit.union(&self.progress_requests) {
             assert!(self.streams.contains_key(stream), "a listed stream is open");
         }
@@ -240,7 +252,10 @@ impl Watches {
         let id = WatcherId { stream, watch };
         // `attach` sets the real state.
         let state = WatcherState::Synced;
-        self.watchers.insert(id, Watcher { keys, request, from, state, rank, is_quiet: true });
+        self.watchers.insert(
+            id,
+            Watcher { keys, request, from, gathered_through: None, state, rank, is_quiet: true },
+        );
         self.respond(stream, watch, WatchNews::Created);
         self.attach(id, from, store.compact_revision());
     }
@@ -267,6 +282,7 @@ impl Watches {
         for id in ids {
             self.detach(id);
             self.watchers.remove(&id);
+            self.gathered.remove(&id);
         }
         self.streams.remove(&stream);
         self.with_credit.remove(&stream);
@@ -365,6 +381,7 @@ impl Watches {
     /// Removes a detached watcher, and sends its client the reason.
     fn end(&mut self, id: WatcherId, reason: CancelReason) {
         let watcher = self.watchers.remove(&id).expect("the watcher exists");
+        self.gathered.remove(&id);
         let WatcherId { stream, watch } = id;
         let of_stream = self.streams.get_mut(&stream).expect("a watcher has a stream");
         of_stream.behind -= usize::from(watcher.state != WatcherState::Synced);

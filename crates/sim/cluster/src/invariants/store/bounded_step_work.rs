@@ -1,17 +1,15 @@
 //! BoundedSteps: the work of a step depends on its limit, not on the size of a store or a backlog.
 //!
 //! The work is what the store's meter has counted. Each kind of long work may use the limit, and
-//! exceed it by a record, or by the operations of one transaction, whose number is limited. The
-//! exceptions are those that `docs/operating/limits.md` names.
+//! exceed it by a record. A transaction may add its operations, whose number has a limit of its own.
 
 use prost::Message as _;
 use quorate_engine::NodeId;
-use quorate_member::{EntryKind, Member, Reader, Request, Timer};
+use quorate_member::{EntryKind, Member, Reader, Timer};
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
 use quorate_proto::etcdserverpb::{InternalRaftRequest, TxnRequest};
 use quorate_raft::LogIndex;
 
-use crate::check_exceptions::Exception;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
 use crate::nodes::{MemberNode, member_settings};
 use crate::schedule::Schedule;
@@ -30,11 +28,17 @@ const CHUNK_WORK: u64 = 8_192;
 /// The work for each byte of a hash's or a compaction's budget. The smallest records cost half of
 /// this, and after a merge a hash scans as many again to find its position.
 const MAINTENANCE_BYTE_WORK: u64 = 32;
+/// No record is smaller.
+const MIN_RECORD_BYTES: u64 = 32;
+/// The previous values that a turn of watches may ask for ahead of time.
+const READ_AHEAD: u64 = 64;
 
 #[derive(Debug)]
 pub(crate) struct BoundedSteps {
     limit: Option<u64>,
     upkeep_bytes: u64,
+    /// What a turn of each member's watches may read.
+    turn_bytes: Vec<u64>,
     /// The size of the largest entry so far. No record has a larger value.
     largest: u64,
 }
@@ -48,33 +52,44 @@ impl Invariant for BoundedSteps {
             let sizes = entries.map(|entry| entry.payload.len() as u64);
             self.largest = sizes.fold(self.largest, u64::max);
         }
-        // Watchers that are catching up read whole revisions.
-        let catches_up = activity.timer == Some(Timer::Watches)
-            || matches!(activity.reader, Some(Reader::Watches(_)))
-            || !activity.watch_requests.is_empty();
-
         // Only a step's last entry may exceed the budget. It is applied, or blocked by damage.
         let last = || {
             operations_at(member, member.applied()) + operations_at(member, member.applied().next())
         };
-        self.judge(run.member(), activity.work, activity.timer, last).or_else(|violation| {
-            let lists_keys =
-                matches!(activity.request(), Some(Request::DeleteRange(it)) if it.prev_kv);
-            let is_excused =
-                run.shadow.exceptions.allow(Exception::IndivisibleWork, catches_up || lists_keys);
-            if is_excused { Ok(()) } else { Err(violation) }
-        })
+        let of_watches = self.turns_of_watches(run.member(), step.node);
+        self.judge(run.member(), activity.work.saturating_sub(of_watches), activity.timer, last)
     }
 }
 
 impl BoundedSteps {
     pub(crate) fn new(schedule: &Schedule) -> BoundedSteps {
+        let turn_bytes = |node| {
+            let config = member_settings::config(schedule, NodeId(node), false, 0);
+            // A turn may go on to the end of a revision, and begin a part of a batch early.
+            2 * config.watches.read_bytes + u64::from(config.store.flush_bytes) / 8
+        };
         BoundedSteps {
+            turn_bytes: (0..schedule.cluster.member_nodes()).map(turn_bytes).collect(),
             limit: schedule.steps.map(|steps| steps.limit.into()),
             upkeep_bytes: member_settings::config(schedule, NodeId(0), false, 0).upkeep_bytes
                 as u64,
             largest: 0,
         }
+    }
+
+    /// The work that a step may spend on watchers that are behind. They have a limit of their own.
+    fn turns_of_watches(&self, member: usize, node: &MemberNode) -> u64 {
+        let activity = &node.activity;
+        let is_due = activity.timer == Some(Timer::Watches)
+            || matches!(activity.reader, Some(Reader::Watches(_)));
+        let turns = u64::from(is_due) + activity.watch_requests.len() as u64;
+        if turns == 0 {
+            return 0;
+        }
+        let bytes = self.turn_bytes[member];
+        let reads_previous = node.member.watches().requests().any(|(.., watch)| watch.prev_kv);
+        let previous = if reads_previous { bytes / MIN_RECORD_BYTES + READ_AHEAD } else { 0 };
+        turns * (bytes * MAINTENANCE_BYTE_WORK + previous * (RECORD_WORK + self.largest))
     }
 
     /// `operations` counts those of the transactions that the step may have ended with.
@@ -123,7 +138,12 @@ mod tests {
 
     #[test]
     fn a_step_may_exceed_its_limit_only_by_what_cannot_be_divided() {
-        let check = BoundedSteps { limit: Some(1_000), upkeep_bytes: 8_000, largest: 100 };
+        let check = BoundedSteps {
+            limit: Some(1_000),
+            upkeep_bytes: 8_000,
+            turn_bytes: Vec::new(),
+            largest: 100,
+        };
         let passes = |work, timer, operations| check.judge(0, work, timer, || operations).is_ok();
         assert!(passes(5_000, None, 0));
         assert!(!passes(100_000, None, 0), "a hundred changes");

@@ -20,7 +20,7 @@ use crate::request::PutRequest;
 use crate::response::KeyValue;
 use crate::revision::Revision;
 use crate::revision_log::damage::Damage;
-use crate::revision_log::{Record, RevisionLog};
+use crate::revision_log::{Location, Record, RevisionLog};
 use crate::store_hash_function::Fingerprint;
 
 /// The keys and leases of a store. Invariant: each location in `index` is a record of `log`.
@@ -114,12 +114,21 @@ impl Keyspace {
         record: &Record,
         disk: &dyn Disk,
     ) -> Result<Option<KeyValue>, Damage> {
+        let location = self.location_before(record);
+        location.map(|location| Ok(self.log.get(location, disk)?.kv)).transpose()
+    }
+
+    /// At least the size of what [`Keyspace::previous`] reads.
+    pub(crate) fn previous_bytes(&self, record: &Record) -> u64 {
+        self.location_before(record).map_or(0, |location| location.size_bound())
+    }
+
+    fn location_before(&self, record: &Record) -> Option<Location> {
         let before = Revision(record.revision.main.0 - 1);
         if before < self.compacted {
-            return Ok(None);
+            return None;
         }
-        let location = self.index.visible(KeyRange::Key(&record.kv.key), before).next();
-        location.map(|location| Ok(self.log.get(location, disk)?.kv)).transpose()
+        self.index.visible(KeyRange::Key(&record.kv.key), before).next()
     }
 
     /// Makes a revision the oldest readable one. Frees nothing: the compactor does that.

@@ -16,7 +16,7 @@ use crate::revision_log::{Record, WalkPosition};
 use crate::store::Store;
 
 /// So many cohorts take turns at gathering large revisions. Each holds a copy of the events, so a
-/// further one keeps its turn until it is done.
+/// further one keeps its turn until it is done, or has to wait for the disk.
 const MAX_GATHERING_COHORTS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

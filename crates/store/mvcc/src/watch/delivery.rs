@@ -33,7 +33,7 @@ pub(super) struct EventBatch {
     read_ahead: usize,
 }
 
-/// A turn reads so many previous values of later revisions ahead. Their sizes are unknown.
+/// A turn reads so many previous values of later revisions ahead.
 const MAX_READ_AHEAD: usize = 64;
 
 impl EventBatch {
@@ -116,6 +116,8 @@ impl EventBatch {
         let is_later = record.revision.main > first;
         if is_needed && (!is_later || self.read_ahead < MAX_READ_AHEAD) {
             self.read_ahead += usize::from(is_later);
+            // So the turn ends about where its repetition will, which then needs all these reads.
+            self.bytes += store.keyspace().previous_bytes(record);
             let _ = store.keyspace().previous(record, disk);
         }
     }

@@ -100,10 +100,13 @@ impl Member {
             let mut sizing = sizing.map_or_else(begin, |sizing| *sizing);
             let Some(is_too_large) = sizing.exceeds(&core.state.store, core.step_limit) else {
                 let sizing = Some(Box::new(sizing));
-                let client = ClientRequest { token, credential, request, deadline, sizing };
-                requests.reads.push_confirmed(core.state.applied, Read::Client(client));
-                self.actions.continue_work();
-                self.carry_out_actions();
+                self.size_in_next_step(ClientRequest {
+                    token,
+                    credential,
+                    request,
+                    deadline,
+                    sizing,
+                });
                 return Ok(());
             };
             if is_too_large {
@@ -229,6 +232,7 @@ impl Member {
 
     pub(super) fn answer_confirmed_reads(&mut self, disk: &dyn Disk) {
         let (budget, mut blocked) = (self.core.budget(), Vec::new());
+        let mut large_deletes = Vec::new();
         for read in self.take_ready_reads() {
             match read {
                 Read::CatchUp(_) => {}
@@ -236,10 +240,8 @@ impl Member {
                 read if waits_for_long_write(&read, &self.core.state) => {
                     self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
                 }
-                Read::Client(client)
-                    if !client.request.is_read_only()
-                        && (client.sizing.is_none() || !budget.is_spent(self.store())) =>
-                {
+                Read::Client(client) if client.sizing.is_some() => large_deletes.push(client),
+                Read::Client(client) if !client.request.is_read_only() => {
                     // The read index is applied, so the write's token is now known or invalid.
                     let token = client.token;
                     if let Err(error) = self.write(client) {
@@ -282,10 +284,28 @@ impl Member {
                 }
             }
         }
+        self.continue_sizing(large_deletes);
         // Blocked reads queue behind the others, until their records are repaired or they time out.
         for client in blocked {
             self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(client));
         }
+    }
+
+    /// Takes one step of sizing the first of these deletes, so that they keep no read waiting.
+    fn continue_sizing(&mut self, deletes: Vec<ClientRequest>) {
+        let mut deletes = deletes.into_iter();
+        let Some(first) = deletes.next() else { return };
+        let token = first.token;
+        if let Err(error) = self.write(first) {
+            self.reply(token, Err(error));
+        }
+        deletes.for_each(|client| self.size_in_next_step(client));
+    }
+
+    fn size_in_next_step(&mut self, delete: ClientRequest) {
+        self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(delete));
+        self.actions.continue_work();
+        self.carry_out_actions();
     }
 
     /// The reads whose index is applied. If the member's own is among them, it has caught up.

@@ -286,6 +286,8 @@ fn the_answer_to_a_large_delete_is_sized_in_steps_before_it_has_any_effect() {
         let all = DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: true };
         let token = group.ask(0, Request::DeleteRange(all));
         assert!(group.members[0].work_done() - before < 4 * STEP_LIMIT);
+        let read = group.ask(0, get_serializable("k000"));
+        assert!(group.answer(read).is_ok() && !group.replies.contains_key(&token));
         work(&mut group, 0, 10_000);
         match group.answer(token).map(|response| response.body) {
             Ok(ResponseBody::DeleteRange(it)) => assert!(fits && it.prev_kvs.len() == 1_000),

@@ -53,6 +53,8 @@ pub(super) fn run(drill: &mut Drill) -> Checked {
         cluster.records.clear();
     }
     drill.set_time(cluster.now);
+    let is_written = (0..2).any(|_| cluster.call(2, put("probe", "last")).is_ok());
+    require(is_written, "no-service", || "two sound members of three take no write".to_owned())?;
     let is_served = cluster.advance_until(4 * SECOND, &|cluster| {
         let is_current = |node| cluster.member(node).applied() >= cluster.member(2).applied();
         cluster.leader().is_some_and(is_current)

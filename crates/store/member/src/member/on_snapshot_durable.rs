@@ -89,6 +89,7 @@ impl Member {
         self.requests.proposals.skipped_entries();
         self.leases.stop_counting();
         self.core.disk_reads.abandon(Reader::Apply);
+        self.begun = None;
         self.maintenance.store_was_replaced(&self.core);
         self.watches.recheck(&self.core, &mut self.requests.tokens, &mut self.actions);
         self.watches.follow_store(&self.core, &mut self.actions, disk);

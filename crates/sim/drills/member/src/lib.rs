@@ -35,8 +35,8 @@
 //! - `calls`, `locks` (ServesCalls): A call waits or fails only with a cause, and tells the truth.
 //!   A lock has one holder, who keeps it, and nobody else stays in its queue. No token lives long
 //!   after its TTL.
-//! - `budgets` (SharesFairly): Unread answers, logins and connections stay within their budgets. A
-//!   client waits, is refused or is evicted only when those are used up, and the greedy one first.
+//! - `budgets` (SharesFairly): Unread answers, uploads, logins and connections stay within their
+//!   budgets. A client waits, is refused or is evicted only when those are used up, and the greedy one first.
 //!
 //! Only quorate's own tests and simulator use this crate, and its API may change with any release.
 

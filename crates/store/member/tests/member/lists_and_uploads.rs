@@ -1,9 +1,7 @@
-//! The memory that lists claim, and the uploads that make way for others.
+//! The memory that lists claim, and the shares of uploads.
 
 use proptest::prelude::*;
-use quorate_member::budgets::{
-    ListClaim, ListPool, UNRESERVED_LIST_BYTES, UploadKind, UploadPool, Wait,
-};
+use quorate_member::budgets::{ListClaim, ListPool, UNRESERVED_LIST_BYTES, UploadKind, Wait};
 
 const MIB: u64 = 1 << 20;
 
@@ -64,36 +62,5 @@ proptest! {
         let [small, backlog, large] = uploads.map(|kind| kind.share(budget, message));
         prop_assert_eq!([small, backlog], [budget / 8; 2]);
         prop_assert_eq!(large, (budget - small - backlog).max(4 * message));
-    }
-
-    /// Each step may take a waiting upload out, and may put one in.
-    #[test]
-    fn a_pool_drops_the_longest_silent_uploads_and_no_more_than_it_has_to(
-        max_bytes in 0..300_usize,
-        steps in prop::collection::vec(
-            (any::<Option<prop::sample::Index>>(), prop::option::of(1..120_usize)),
-            0..60,
-        ),
-    ) {
-        let mut pool = UploadPool::new(max_bytes);
-        let mut kept = Vec::<(u64, Vec<u8>)>::new();
-        for (step, (taken, length)) in steps.into_iter().enumerate() {
-            if let Some(taken) = taken.filter(|_| !kept.is_empty()) {
-                let (number, bytes) = kept.remove(taken.index(kept.len()));
-                prop_assert_eq!(pool.remove(number), Some(bytes));
-            }
-            let Some(length) = length else { continue };
-            let bytes = vec![step as u8; length];
-            // What an upload has reserved counts, not what it has filled.
-            let (mut upload, mut copy) = (bytes.clone(), bytes);
-            upload.truncate(length / 2);
-            copy.truncate(length / 2);
-            kept.push((pool.insert(upload), copy));
-            while kept.len() > 1 && kept.iter().map(|it| it.1.capacity()).sum::<usize>() > max_bytes {
-                let (number, _) = kept.remove(0);
-                prop_assert!(!pool.contains(number) && pool.remove(number).is_none());
-            }
-            prop_assert!(kept.iter().all(|(number, _)| pool.contains(*number)));
-        }
     }
 }

@@ -5,6 +5,7 @@
 mod connections;
 mod logins;
 mod unread_answers;
+mod uploads;
 
 use quorate_drill_kit::Component;
 
@@ -13,9 +14,10 @@ pub(super) const COMPONENT: Component = Component {
     invariant: "SharesFairly",
     statement: "clients stay within a member's budgets, and one waits, is refused or is evicted \
         only when those are used up and no other takes more",
-    run: |drill| match drill.below(5) {
+    run: |drill| match drill.below(6) {
         0 => connections::run(drill),
         1 => logins::run(drill),
+        2 => uploads::run(drill),
         _ => unread_answers::run(drill),
     },
 };

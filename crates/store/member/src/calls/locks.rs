@@ -13,7 +13,7 @@ use crate::api::error::Error;
 use crate::api::inputs_and_outputs::StreamResponse;
 use crate::api::leases::{LeaseRequest, LeaseResponse};
 use crate::api::request::{Request, Response, ResponseBody};
-use crate::recipes::{self, Acquisition, Departure, LockKey, RecipeStep};
+use crate::recipes::{self, Acquisition, Departure, LockKey, RecipeStep, is_transient};
 use crate::time::Time;
 
 /// The TTL of the lease for a client that names none: etcd's default.
@@ -96,11 +96,24 @@ pub async fn unlock(driver: &mut impl Driver, key: Bytes) -> CallResult<Header> 
     match release(driver, Departure::unlock(key.clone())).await {
         // The recipe reads the key, and etcd asks only for the permission to write it.
         Err(CallError::Refused(Error::Auth(AuthError::PermissionDenied))) => {
-            let delete = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
-            let answer = attempt(driver, Sender::Client, Request::DeleteRange(delete), deadline);
-            Ok(Header::of(&answer.await??))
+            delete_unread(driver, key, deadline).await
         }
         outcome => outcome,
+    }
+}
+
+/// This delete has no condition, so it is repeated only if it has had no effect for certain.
+async fn delete_unread(
+    driver: &mut impl Driver,
+    key: Bytes,
+    deadline: Option<Time>,
+) -> CallResult<Header> {
+    let delete = Request::DeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() });
+    loop {
+        match attempt(driver, Sender::Client, delete.clone(), deadline).await? {
+            Err(error) if is_transient(error) && error.is_definite() => {}
+            answer => return Ok(Header::of(&answer?)),
+        }
     }
 }
 

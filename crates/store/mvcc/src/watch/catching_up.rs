@@ -151,6 +151,11 @@ impl Cohorts {
         id
     }
 
+    pub(super) fn drop_bookmarks_through(&mut self, revision: Revision) {
+        let concerned = self.by_id.values_mut().filter(|cohort| cohort.position <= revision);
+        concerned.for_each(|cohort| cohort.bookmark = None);
+    }
+
     /// Lets the cohorts that were blocked at `position` since the id `known` repeat only one turn.
     fn set_bookmarks(&mut self, known: CohortId, position: Revision, bookmark: Option<Bookmark>) {
         let newer = self.by_id.range_mut(CohortId(known.0 + 1)..).map(|(_, cohort)| cohort);
@@ -225,6 +230,7 @@ impl Watches {
     pub fn prepare_turn(&mut self, store: &Store) -> Option<Revision> {
         assert_eq!(self.head, store.revision(), "watches follow each change of the store");
         self.resume_waiting(store.compact_revision());
+        self.restart_compacted(store.compact_revision());
         let Cohorts { turns, blocked, by_id, .. } = &self.cohorts;
         let next = turns.iter().filter(|id| !blocked.contains(id)).find_map(|id| by_id.get(id));
         next.map(|cohort| cohort.position)

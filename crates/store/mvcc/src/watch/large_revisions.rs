@@ -41,6 +41,19 @@ impl Watches {
         }
     }
 
+    /// Drops what was gathered of a revision whose previous values a compaction has taken since. Its
+    /// events would otherwise have them only in part.
+    pub(super) fn restart_compacted(&mut self, compacted: Revision) {
+        if std::mem::replace(&mut self.compacted, compacted) == compacted {
+            return;
+        }
+        self.gathered.retain(|id, _| {
+            let watcher = self.watchers.get_mut(id).expect("a watcher with events exists");
+            watcher.gathered_through.take_if(|last| last.main <= compacted).is_none()
+        });
+        self.cohorts.drop_bookmarks_through(compacted);
+    }
+
     /// Puts the kept events of a cohort's watchers before those of a turn that has got to `next`, if
     /// that completes their revision.
     pub(super) fn add_kept_parts(

@@ -131,6 +131,8 @@ pub struct Watches {
     cohorts: Cohorts,
     /// The events of the watchers that are within a large revision.
     gathered: BTreeMap<WatcherId, Vec<Arc<ChangeEvent>>>,
+    /// The store's last compaction when those were gathered.
+    compacted: Revision,
     /// Streams that have both credit and waiting watchers.
     with_credit: BTreeSet<StreamId>,
     /// Streams that asked for their progress and were not answered yet.
@@ -151,6 +153,7 @@ impl Watches {
             parts: None,
             cohorts: Cohorts::default(),
             gathered: BTreeMap::new(),
+            compacted: store.compact_revision(),
             with_credit: BTreeSet::new(),
             progress_requests: BTreeSet::new(),
             responses: VecDeque::new(),

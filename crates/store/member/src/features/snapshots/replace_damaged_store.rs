@@ -30,6 +30,9 @@ const REPAIR_RETRIES: u64 = 8;
 /// A member with a lost segment halts after this many requests, for a store or a chunk, that have
 /// brought no store closer. That is enough to give two silent peers up.
 const MAX_FRUITLESS_RETRIES: u32 = 12;
+/// The same for a leader whose followers all need its own snapshot. That is the time for a new leader
+/// to hear how far they are.
+const MAX_HOPELESS_RETRIES: u32 = 3;
 
 /// A member's wait for a store that replaces a lost segment.
 #[derive(Debug)]
@@ -76,7 +79,9 @@ impl Snapshots {
         if wait.counted_at.after(retry_ns) <= core.now {
             (wait.fruitless, wait.counted_at) = (wait.fruitless + 1, core.now);
         }
-        if wait.fruitless >= MAX_FRUITLESS_RETRIES {
+        let limit =
+            if do_all_peers_lag(core) { MAX_HOPELESS_RETRIES } else { MAX_FRUITLESS_RETRIES };
+        if wait.fruitless >= limit {
             actions.halt(HaltReason::Unrepairable(lost.clone()));
         }
     }
@@ -184,4 +189,10 @@ fn last_useless_index(core: &Core) -> LogIndex {
     let logged = core.consensus.journal.newest_logged_snapshot();
     let known = core.state.applied.max(core.consensus.raft.view().snapshot.index);
     known.max(LogIndex(logged.0.saturating_sub(1)))
+}
+
+/// Whether the member leads, and no follower can get its log without its snapshot.
+fn do_all_peers_lag(core: &Core) -> bool {
+    let view = core.consensus.raft.view();
+    core.consensus.leads() && view.progress.iter().all(|peer| peer.matched < view.log.base())
 }

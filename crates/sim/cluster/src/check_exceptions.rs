@@ -112,6 +112,9 @@ exceptions! {
     /// AsDocumented: a write has waited for its token, and the step that refuses it has also
     /// applied a snapshot or an entry that frees space, before which the store may have been full.
     StoreMayBeFull,
+    /// DamageHasCause: a failed sync drops what it could not write, and the member may read that before
+    /// it hears of the failure. If the batch succeeds, the next upkeep is judged for the same report.
+    SyncUnderWay,
 
     // The store could do better, at a price. `docs/operating/limits.md` has each as a limit.
 

@@ -3,7 +3,7 @@
 //! A member repairs what it takes for damaged. So one that writes wrong bytes, or misjudges sound
 //! ones, would hide its own mistake, and send its operator looking for a broken disk.
 
-use quorate_engine::FileKind;
+use quorate_engine::{Fault, FileKind, ScheduledFault};
 use quorate_member::{Health, Recovery, Timer};
 pub(crate) use quorate_oracle::damage_counts::NAME;
 use quorate_oracle::damage_counts::check_counts;
@@ -27,7 +27,13 @@ impl Invariant for DamageHasCause {
         }
         let member = &step.node.member;
         check_counts(run.member(), member.health(), member.damage().count())?;
-        check_reports(run, &reported_while_running(member.health()))
+        check_reports(run, &reported_while_running(member.health())).or_else(|breach| {
+            let is_sync_error = |it: &ScheduledFault| matches!(it.fault, Fault::SyncError { .. });
+            let may_have_failed = step.node.disk.store_batch.is_some()
+                && run.schedule.faults.iter().any(is_sync_error);
+            let is_open = run.shadow.exceptions.allow(Exception::SyncUnderWay, may_have_failed);
+            if is_open { Ok(()) } else { Err(breach) }
+        })
     }
 
     fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {

@@ -53,6 +53,11 @@ impl RevisionLog {
         self.recent.range(begin..).map(|recent| &recent.record)
     }
 
+    /// The least distance between two [marks](Walk::mark), in bytes.
+    pub(crate) fn mark_distance(&self) -> u32 {
+        self.storage.as_ref().map_or(0, |storage| storage.options.flush_bytes / MARKS_PER_FLUSH)
+    }
+
     /// A walk over all records from a revision on; it may begin a little before.
     pub(crate) fn walk(&self, from: Revision) -> Walk<'_> {
         let in_memory = self.recent.partition_point(|recent| recent.record.revision.main < from);
@@ -120,11 +125,11 @@ impl Walk<'_> {
     /// segment from its beginning. Returns whether the next walk will begin later than this one
     /// did.
     pub(crate) fn mark(&self, revision: Revision) -> bool {
-        let (Some((at, offset)), Some(storage)) = (self.last, &self.log.storage) else {
+        let (Some((at, offset)), Some(_)) = (self.last, &self.log.storage) else {
             return false;
         };
         let segment = self.log.segment(self.log.order[at]);
-        segment.mark(revision, offset, storage.options.flush_bytes / MARKS_PER_FLUSH);
+        segment.mark(revision, offset, self.log.mark_distance());
         (at, segment.begin_of(revision)) > self.begin
     }
 

@@ -342,7 +342,9 @@ impl Watches {
                 }
                 let passed = walk.last_skipped().max(resumed_in.unwrap_or_default());
                 self.absorb_cohorts(id, cohort, passed, revision);
-                (present, before) = (Some(revision), load);
+                // Each walk may have to pass what lies between two marks, so that is never divided.
+                let free = if revision < begin { log.mark_distance().into() } else { 0 };
+                (present, before) = (Some(revision), Load { bytes: load.bytes + free, ..load });
             } else if bookmark.is_some() && self.fills_turn(before, load) {
                 // This revision alone is too large, and begins the next turn if it has not this one.
                 batch.cut(revision.max(begin.next()));
@@ -358,7 +360,7 @@ impl Watches {
     }
 
     fn fills_turn(&self, before: Load, after: Load) -> bool {
-        after.bytes - before.bytes >= self.options.read_bytes
+        after.bytes.saturating_sub(before.bytes) >= self.options.read_bytes
             || after.events - before.events >= self.options.gathered_events
     }
 

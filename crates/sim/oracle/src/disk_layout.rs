@@ -125,18 +125,20 @@ pub fn witness_file() -> DiskPath {
     directory(FileKind::Log).join(quorate_wal::WITNESS_FILE)
 }
 
-/// The copies in the log's witness that may rot: both while they are intact, and then the damaged
-/// one. Without both, a log that loses its end may forget a vote.
-pub fn witness_copies(disk: &MemDisk) -> Vec<Exposed> {
+/// The copy in the log's witness that may rot: either while both are intact, and then the damaged one.
+/// Without both, a log that loses its end may forget a vote. One fault may strike all that it is
+/// offered, so the copies take turns as the log grows.
+pub fn witness_copy(disk: &MemDisk) -> Option<Exposed> {
     let file = witness_file();
     let end = disk.durable_end(&file);
     if !log_is_durable(disk) || end <= SECTOR_BYTES {
-        return Vec::new();
+        return None;
     }
     let rotten = disk.rotten_bytes().find(|(rotten, _)| **rotten == file);
-    let copies = [0..SECTOR_BYTES, end - SECTOR_BYTES..end].into_iter();
-    let copies = copies.filter(|bytes| rotten.is_none_or(|(_, byte)| bytes.contains(&byte)));
-    copies.map(|bytes| Exposed { file: file.clone(), bytes }).collect()
+    let written = log_segments(disk).pop().map_or(0, |newest| disk.durable_end(&newest.file));
+    let is_first =
+        rotten.map_or(written.count_ones().is_multiple_of(2), |(_, at)| at < SECTOR_BYTES);
+    Some(Exposed { file, bytes: if is_first { 0..SECTOR_BYTES } else { end - SECTOR_BYTES..end } })
 }
 
 /// The batches of the log that may turn out to have been written elsewhere: those that an intact

@@ -12,7 +12,7 @@ use quorate_history::{ClientId, EtcdOp, History, Model, Recorder};
 use quorate_member::{FirstStartMessage, Member, Standing};
 use quorate_mvcc::Revision;
 use quorate_oracle::consensus::Breach;
-use quorate_oracle::disk_layout::{directory, exposed, followed_batches, witness_copies};
+use quorate_oracle::disk_layout::{directory, exposed, followed_batches, witness_copy};
 use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
 use serde_json::{Map, Value, json};
@@ -537,7 +537,7 @@ impl System for Cluster {
         }
         let mut parts = exposed(disk, files);
         if files == FileKind::Log {
-            parts.extend(witness_copies(disk));
+            parts.extend(witness_copy(disk));
         }
         Some(parts)
     }

@@ -6,7 +6,7 @@
 
 use quorate_engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use quorate_member::{Health, Input, Member, Output, Time, Timer};
-use quorate_oracle::disk_layout::{directory, exposed, harmful_rot, is_set_aside, witness_copies};
+use quorate_oracle::disk_layout::{directory, exposed, harmful_rot, is_set_aside, witness_copy};
 use quorate_vfs::{DiskOp, MemDisk, ReadDisk};
 
 use crate::invariants::{Checked, ensure};
@@ -112,7 +112,7 @@ pub(crate) fn check(
     let mut stream = Stream::new(NoiseSeed(seed), "finds-rot", u64::from(node.0), 0);
     // The store is left out: it holds dead bytes, which the scrubber need not read.
     let mut parts = exposed(alone.disk, FileKind::Log);
-    parts.extend(witness_copies(alone.disk));
+    parts.extend(witness_copy(alone.disk));
     parts.extend(exposed(alone.disk, FileKind::Snapshot));
     parts.retain(|part| !is_set_aside(&part.file));
     if parts.is_empty() {

@@ -32,6 +32,8 @@ pub(super) struct Elections {
     was_loyal: bool,
     was_receiving_snapshot: bool,
     waited_for_peer: bool,
+    /// When it last stepped down for lack of progress.
+    abdicated_at: Option<Instant>,
     /// How often the member had pieced its log together.
     repairs: u64,
     /// How often the member has asked for pre-votes since it was last a follower.
@@ -169,6 +171,11 @@ impl Elections {
         if std::mem::replace(&mut self.waited_for_peer, waits_for_peer) || waits_for_peer {
             self.may_restart = now;
         }
+        // A damaged member lets the others go first, for less time than it had waited as their leader.
+        let is_recent = |at| clock.is_early(Promise::Abdicate, at);
+        if member.damage().next().is_some() && self.abdicated_at.is_some_and(is_recent) {
+            self.may_restart = now;
+        }
         let mut electorate = view.membership.since(view.commit).flat_map(voters);
         if electorate.any(|id| id == view.id) && Some(own_log) >= member.doubt() {
             clock.check_not_late(Promise::Campaign, self.may_restart);
@@ -193,6 +200,7 @@ impl Elections {
             let is_recent = |replied: &Instant| clock.is_early(Promise::StepDown, *replied);
             let is_heard = |id| id == view.id || self.replies.get(&id).is_some_and(is_recent);
             let is_stuck = !clock.is_early(Promise::Abdicate, messages.stuck_since);
+            self.abdicated_at = is_stuck.then_some(clock.now);
             if Group::of(view.configuration).has_quorum_where(is_heard) && !is_stuck {
                 clock.report(Promise::StepDown, "early");
             }

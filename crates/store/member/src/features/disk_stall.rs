@@ -29,6 +29,8 @@ const MIN_TIMEOUTS: u64 = 2;
 const MAX_TIMEOUTS: u64 = 8;
 /// The election timeouts after which a leader gives a handover up, at most.
 const HANDOVER_TIMEOUTS: u64 = 2;
+/// The election timeouts for which a damaged member does not stand after it has stepped down.
+const ABSTENTION_TIMEOUTS: u64 = 6;
 /// For this long, batches may take twice as long as the slowest one that has completed.
 const MEMORY_NS: u64 = 600_000_000_000;
 /// How many times as long as a follower the leader may take for an entry. With equal disks it takes
@@ -54,6 +56,7 @@ pub(crate) struct DiskStall {
     gave_way_at: Option<u64>,
     /// The commit index at which it last stepped down, and how often it has done so there.
     stepped_down: (LogIndex, u32),
+    stepped_down_at: Option<u64>,
     /// As a leader: its appends that are not durable here, in order.
     appends: VecDeque<Append>,
     /// The handovers that were begun during this stall.
@@ -179,9 +182,17 @@ impl DiskStall {
             && self.standstill.of_transfers() >= patience;
         if is_stuck {
             self.stepped_down = (commit, times + 1);
+            self.stepped_down_at = Some(self.now);
             actions.push(Action::Step(RaftEvent::StepDown));
         }
         is_stuck
+    }
+
+    /// Whether the member has stepped down so recently that the others have not had their chance. They
+    /// may first have to piece a log together, which they do only without a leader.
+    pub(crate) fn has_just_stepped_down(&self, core: &Core) -> bool {
+        let pause = core.config.election_timeout_ns.saturating_mul(ABSTENTION_TIMEOUTS);
+        self.stepped_down_at.is_some_and(|at| self.now - at < pause)
     }
 
     /// Begins a handover, if this member leads and another may do better.

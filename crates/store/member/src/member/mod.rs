@@ -455,6 +455,12 @@ impl Member {
                     self.repair_from_peers.begin_round(&peers, &self.core, &mut self.actions);
                 }
             }
+            Timer::Jitter
+                if self.damage().next().is_some()
+                    && self.disk_stall.has_just_stepped_down(&self.core) =>
+            {
+                self.actions.set_timer(Timer::Jitter);
+            }
             Timer::Jitter => self.step(RaftEvent::Timer(TimerKind::Jitter)),
             Timer::Heartbeat => {
                 self.step(RaftEvent::Timer(TimerKind::Heartbeat));

@@ -55,12 +55,12 @@ impl Client {
         steady_ns: u64::MAX,
     };
 
-    fn to_read(&self) -> u64 {
+    fn unsent(&self) -> u64 {
         self.unread + self.encoded
     }
 
     fn held(&self) -> u64 {
-        self.reserved + self.to_read()
+        self.reserved + self.unsent()
     }
 
     fn note_interval(&mut self, has_read: bool) {
@@ -183,7 +183,7 @@ impl Answers {
             Holding::Encoded => &mut it.encoded,
         };
         *bytes = *bytes - before + after;
-        if it.to_read() == 0 {
+        if it.unsent() == 0 {
             *it = Client { pace: it.pace, reserved: it.reserved, ..Client::NEW };
         }
         self.largest = if self.held() == 0 { 0 } else { self.largest.max(after) };
@@ -281,12 +281,12 @@ impl Answers {
 
     fn read(&mut self, client: usize) {
         let it = self.clients[client];
-        if it.to_read() == 0 {
+        if it.unsent() == 0 {
             return;
         }
         let bytes = match it.pace {
-            Pace::Quick => it.to_read().min(self.max_bytes / 8).max(it.to_read() / 4),
-            Pace::Steady => it.to_read().div_ceil(READING_TIME_NS / CHECK_INTERVAL_NS / 2),
+            Pace::Quick => it.unsent().min(self.max_bytes / 8).max(it.unsent() / 4),
+            Pace::Steady => it.unsent().div_ceil(READING_TIME_NS / CHECK_INTERVAL_NS / 2),
             Pace::Stalled => 0,
         };
         self.clients[client].note_interval(bytes > 0);
@@ -307,10 +307,10 @@ impl Answers {
             require_of(client.paused_ns > safe_pause, "reader-evicted", client)?;
             let is_short = is_awaited || self.held() > self.max_bytes;
             require_of(is_short, "evicted-without-need", client)?;
-            let is_largest = stalled.clone().all(|other| other.to_read() <= client.to_read());
+            let is_largest = stalled.clone().all(|other| other.unsent() <= client.unsent());
             require_of(is_largest, "smaller-client-evicted", client)?;
         }
-        let kept: u64 = stalled.map(Client::to_read).sum();
+        let kept: u64 = stalled.map(Client::unsent).sum();
         let is_needed = is_awaited || self.held().saturating_sub(self.largest) > self.max_bytes;
         require_of(!is_needed || kept <= self.max_bytes / 2, "stalled-clients-stay", &kept)
     }
@@ -344,7 +344,7 @@ impl Answers {
     fn check_accounts(&self) -> Checked {
         same("bytes-held", self.budget.held_bytes(), self.held())?;
         same("waiting-requests", self.queue.waiting(), self.waiting.len())?;
-        let readers = (0..self.clients.len()).filter(|it| self.clients[*it].to_read() > 0);
+        let readers = (0..self.clients.len()).filter(|it| self.clients[*it].unsent() > 0);
         same("readers", Vec::from_iter(self.budget.readers()), readers.collect())?;
         let mut clients = self.clients.iter().enumerate();
         clients.try_for_each(|(at, it)| same("bytes-of-client", self.budget.held_by(at), it.held()))

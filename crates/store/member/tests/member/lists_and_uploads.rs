@@ -42,10 +42,9 @@ proptest! {
 
     #[test]
     fn any_two_sorts_fit_into_their_own_pool(keys in size(), pool_bytes in size()) {
-        if let Some(claim) = ListClaim::for_sort(keys, pool_bytes) {
-            prop_assert_eq!(claim.pool, ListPool::Sorts);
-            prop_assert!(2 * claim.reserved_bytes() <= pool_bytes);
-        }
+        let claim = ListClaim::for_sort(keys + 5, pool_bytes).expect("the sort is not tiny");
+        prop_assert_eq!(claim.pool, ListPool::Sorts);
+        prop_assert!(2 * claim.reserved_bytes() <= pool_bytes);
     }
 
     #[test]

@@ -2,17 +2,15 @@
 
 use quorate_auth::{Error as AuthError, Tokens, is_vouched, vouched};
 use quorate_drill_kit::Checked;
-use quorate_drill_kit::verdict::{require, same};
-use quorate_member::calls::{
-    Ailment, CallError, CallResult, Check, Header, Readiness, Sender, Status, Token,
-};
+use quorate_drill_kit::verdict::same;
+use quorate_member::calls::{Ailment, CallError, CallResult, Check, Header, Sender, Status, Token};
 use quorate_member::{AlarmKind, Error, Request, Response, Time};
 use quorate_mvcc::DeleteRangeRequest;
 use quorate_oracle::etcd_model::Model;
 use quorate_raft::LogIndex;
 
-use super::lock_checks::{LockConduct, Locks};
-use super::server::{Call, Invocation};
+use super::call::{Call, Conduct, Invocation};
+use super::lock_checks::Locks;
 use crate::call_task::{Method, Need, Outcome};
 use crate::harness::{Cluster, CommittedLog, id_of};
 
@@ -27,59 +25,6 @@ pub(super) struct Judge {
     /// The last entry whose token each member may lack, since it has restarted or lagged.
     tokens_lost_to: Vec<LogIndex>,
     pub(super) marks: Vec<&'static str>,
-}
-
-/// What the checks remember of a call.
-#[derive(Debug, Default)]
-pub(super) struct Conduct {
-    began_at: u64,
-    /// Since when the drill has not stalled it.
-    pub(super) running_since: u64,
-    /// The last entry that any member had applied at its beginning, and the last that its own had.
-    pub(super) committed: LogIndex,
-    applied: LogIndex,
-    /// The last entry that its member had applied at its last visit.
-    pub(super) visited: Option<LogIndex>,
-    /// Whether its member had not caught up at its beginning.
-    is_starting: bool,
-    had_stalled_disk: bool,
-    pub(super) was_stalled: bool,
-    pub(super) has_left: bool,
-    pub(super) has_freed_space: bool,
-    turns: u32,
-    has_leader: bool,
-    has_lacked_leader: bool,
-    /// The refusal of its last request, and how many of its requests were refused.
-    pub(super) refusal: Option<Error>,
-    refusals: u32,
-    pub(super) lock: LockConduct,
-}
-
-impl Conduct {
-    pub(super) fn begin_turn(&mut self, readiness: Readiness) {
-        self.turns += 1;
-        self.has_leader = readiness.has_leader;
-        self.has_lacked_leader |= !readiness.has_leader;
-    }
-}
-
-impl Call {
-    /// `what` describes the call's mistake, as a sentence without its subject.
-    pub(super) fn require(
-        &self,
-        holds: bool,
-        case: &str,
-        what: impl FnOnce() -> String,
-    ) -> Checked {
-        let Invocation { node, method, .. } = &self.invocation;
-        require(holds, case, || {
-            format!("{} at n{node} {}\ncall {}", method.name(), what(), self.id)
-        })
-    }
-
-    fn is_late(&self, cluster: &Cluster) -> bool {
-        cluster.now - self.conduct.began_at >= cluster.nodes[0].config.request_timeout_ns
-    }
 }
 
 impl Judge {

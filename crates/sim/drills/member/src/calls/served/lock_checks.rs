@@ -11,7 +11,7 @@ use quorate_member::{Error, LeaseRequest, Request, Response, ResponseBody};
 use quorate_mvcc::{EventKind, KeyValue, Revision, Ttl};
 use quorate_oracle::etcd_model::Model;
 
-use super::server::Call;
+use super::call::{Call, LockConduct};
 use crate::call_task::{Method, Outcome};
 use crate::harness::CommittedLog;
 
@@ -34,25 +34,6 @@ struct Release {
     newest: Option<Revision>,
     /// Whether it has sent a delete without a condition, as it does for a client that may not read.
     is_blind: bool,
-}
-
-/// What the checks remember of a call about the name.
-#[derive(Debug, Default)]
-pub(super) struct LockConduct {
-    pub(super) requests: u32,
-    /// Whether its last request was a write for its client.
-    pub(super) is_writing: bool,
-    /// The revision of its last successful write.
-    last_write: Option<Revision>,
-    is_granted: bool,
-    /// An observer's last value, and whether it has sent a request since.
-    told: Option<(KeyValue, bool)>,
-}
-
-impl LockConduct {
-    pub(super) fn has_written(&self) -> bool {
-        self.last_write.is_some()
-    }
 }
 
 impl Locks {

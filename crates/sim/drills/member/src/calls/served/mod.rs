@@ -3,6 +3,7 @@
 //! Meanwhile members lag, lose their leader, have full queues or restart, and an operator changes the
 //! users. A call may also stall between any two of its turns, so that others overtake it.
 
+mod call;
 mod checks;
 mod lock_checks;
 mod server;
@@ -21,8 +22,9 @@ use quorate_member::{
 use quorate_mvcc::{LeaseId, RangeRequest};
 use quorate_oracle::etcd_model::ROOT;
 
+use self::call::Invocation;
 use self::lock_checks::NAME;
-use self::server::{Invocation, Server};
+use self::server::Server;
 use super::faults::slow_cluster;
 use crate::call_task::Method;
 use crate::harness::{

@@ -8,12 +8,11 @@ use std::collections::VecDeque;
 use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::{at_most, require_of, same};
 use quorate_member::calls::{CallError, CallResult, Readiness, Sender, SpaceWaiters};
-use quorate_member::{
-    Error, Input, Output, Request, RequestToken, Response, StreamRequest, StreamResponse, Time,
-};
+use quorate_member::{Error, Input, Output, Request, Response, StreamRequest, Time};
 use quorate_mvcc::StreamId;
 
-use super::checks::{Conduct, Judge};
+use super::call::{Call, Invocation, Wait};
+use super::checks::Judge;
 use crate::call_task::{Method, Need, Task};
 use crate::calls::faults::Faults;
 use crate::harness::Cluster;
@@ -31,45 +30,6 @@ pub(super) struct Server {
     space: Vec<SpaceWaiters<u64>>,
     /// Numbers both calls and streams.
     next: u64,
-}
-
-/// What a client sends.
-#[derive(Clone, Debug)]
-pub(super) struct Invocation {
-    pub(super) node: usize,
-    pub(super) method: Method,
-    pub(super) credential: Option<String>,
-    pub(super) needs_leader: bool,
-    /// Whether a login's token is to be signed.
-    pub(super) signs: bool,
-}
-
-pub(super) struct Call {
-    pub(super) id: u64,
-    pub(super) invocation: Invocation,
-    pub(super) conduct: Conduct,
-    /// After how many more turns its task gets no processor.
-    pub(super) stalls_after: Option<u32>,
-    task: Task,
-    wait: Wait,
-    stream: Option<StreamId>,
-    responses: VecDeque<Result<StreamResponse, Error>>,
-    /// The time of its last turn, and how many it has had then.
-    turns: (u64, u32),
-}
-
-enum Wait {
-    Turn,
-    Answer(RequestToken),
-    Response,
-    Pause { until: u64, until_leader: bool },
-    Space,
-}
-
-impl Call {
-    pub(super) fn is_stalled(&self) -> bool {
-        self.stalls_after == Some(0)
-    }
 }
 
 impl Server {

@@ -15,8 +15,8 @@ use quorate_raft::{Change, Configuration, LogIndex, MembershipChange, NodeId};
 use quorate_vfs::Disk;
 use quorate_wal::{Contents, SnapshotId, salvage};
 
+use super::confirmed_reads::read_snapshots;
 use super::error::RecoveryError;
-use super::plan::read_snapshots;
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::layout::Layout;

@@ -13,6 +13,7 @@
 //!   after a successful sync, so no start reads it.
 //! - A segment that another member was sending: the transfer that resumes writes its records again.
 
+mod confirmed_reads;
 mod dry_run;
 mod error;
 mod known_peers;

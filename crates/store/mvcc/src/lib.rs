@@ -81,7 +81,6 @@ pub use lease::{
 pub use manifest::{Manifest, ManifestError};
 pub use options::StoreOptions;
 pub use range::KeySize;
-pub use range::prev_kv_sizing::PrevKvSizing;
 pub use repair::RepairError;
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,
@@ -103,6 +102,7 @@ pub use store::Store;
 pub use store::hash::Hashing;
 pub use store::history_export::{Change, HistoryPart, HistoryReader};
 pub use store::incremental_scan::{Scan, ScanPart};
+pub use store::prev_kv_sizing::PrevKvSizing;
 pub use store::reads::Reader;
 pub use store::writes::Applier;
 pub use txn_plan::TxnPlan;

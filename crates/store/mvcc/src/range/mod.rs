@@ -10,7 +10,6 @@
 //! change. An immediate read takes the same steps with an unlimited budget.
 
 pub(crate) mod cost_estimate;
-pub(crate) mod prev_kv_sizing;
 pub(crate) mod revision_view;
 mod sort;
 
@@ -313,6 +312,6 @@ pub(crate) fn cost(request: &RangeRequest, found: &VisibleKey<'_>) -> u64 {
     }
 }
 
-fn with_value(found: &VisibleKey<'_>) -> u64 {
+pub(crate) fn with_value(found: &VisibleKey<'_>) -> u64 {
     KEY_VALUE_BYTES + found.location().size_bound()
 }

@@ -16,6 +16,7 @@ mod compaction_and_repair;
 pub(crate) mod hash;
 pub(crate) mod history_export;
 pub(crate) mod incremental_scan;
+pub(crate) mod prev_kv_sizing;
 pub(crate) mod reads;
 mod snapshots;
 pub(crate) mod writes;

@@ -1,7 +1,7 @@
 //! Finds out before a delete whether its previous key-values would be too large for an answer.
 
-use super::with_value;
 use crate::key_range::KeyRange;
+use crate::range::with_value;
 use crate::request::DeleteRangeRequest;
 use crate::response_limit::ResponseLimit;
 use crate::store::Store;

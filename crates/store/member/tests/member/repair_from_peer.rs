@@ -261,7 +261,8 @@ fn an_offer_ahead_of_what_is_known_to_be_committed_waits() {
         for index in 0..3 {
             group.fire(index, Timer::Upkeep);
         }
-        group.settle();
+        // The heartbeats for the members' own reads would tell it.
+        settle_without(&mut group, |message| matches!(message, PeerMessage::Raft { .. }));
     }
     assert!(is_held_up(&group), "all is here, and its own log does not say so yet");
     assert_eq!(group.members[BLOCKED_MEMBER].view().commit, commit);

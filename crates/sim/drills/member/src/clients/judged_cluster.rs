@@ -5,7 +5,7 @@
 
 use quorate_drill_kit::Checked;
 use quorate_drill_kit::verdict::require;
-use quorate_member::{LeaseMessage, LeaseRequest, PeerMessage, Request, Timer};
+use quorate_member::{Input, LeaseMessage, LeaseRequest, PeerMessage, Request, Timer};
 use quorate_mvcc::LeaseId;
 use quorate_oracle::etcd_model::{Kind, Route};
 use quorate_raft::LogIndex;
@@ -219,7 +219,7 @@ impl Judged for JudgedCluster {
                     format!("n{node} has no cause to leave a request unanswered\n{call}")
                 })?;
             }
-            let queued = state.waiting + self.cluster.member(node).renewals_under_way();
+            let queued = state.waiting + state.renewals_under_way;
             let is_done = state.applied == state.commit && queued == calls.open.len();
             require(is_done, "work-left", || {
                 format!("n{node} is idle with entries or requests in its queues")
@@ -299,5 +299,14 @@ fn calls_for_retry(step: &ClientDrillStep<'_>) -> bool {
     };
     let repairs = step.facts.has_rot && (step.before.knows_damage || step.after.knows_damage);
     let disarms = step.applied().iter().any(|entry| Kind::of(&entry.request) == Kind::AlarmDisarm);
-    is_turned_away || disarms || repairs || step.changes_leadership()
+    is_turned_away || disarms || repairs || step.changes_leadership() || gives_a_query_up(step)
+}
+
+/// Whether a leader drops a peer's query at its deadline. That of the peer has then passed too, but
+/// the peer notices it only at its next tick.
+fn gives_a_query_up(step: &ClientDrillStep<'_>) -> bool {
+    let queued = |state: &State| state.waiting + state.renewals_under_way;
+    matches!(step.input, Some(Input::Timer(Timer::Housekeeping)))
+        && step.before.leads
+        && queued(&step.before) > queued(step.after) + step.replies().count()
 }

@@ -87,6 +87,7 @@ pub(crate) struct State {
     pub(crate) knows_damage: bool,
     pub(crate) unwritten_bytes: u64,
     pub(crate) waiting: usize,
+    pub(crate) renewals_under_way: usize,
     pub(crate) activity: Activity,
 }
 
@@ -112,6 +113,7 @@ impl State {
             knows_damage: member.damage().next().is_some(),
             unwritten_bytes: member.unwritten_bytes(),
             waiting: member.waiting(),
+            renewals_under_way: member.renewals_under_way(),
             activity: member.activity(),
         }
     }

@@ -1,8 +1,11 @@
 //! Transfer of a store to a member that is far behind.
 
+use std::cell::Cell;
+
+use bytes::Bytes;
 use quorate_mvcc::{ChunkError, ChunkId, Incoming, Manifest, Revision, Store};
 use quorate_mvcc_drills::harness::{BESIDE, Request, StoreHarness};
-use quorate_vfs::{DiskFailure, DiskOp, MemDisk, ReadDisk};
+use quorate_vfs::{DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, ReadDisk, ReadOnly};
 
 use super::support::{Content, Draws, OPTIONS, Shorthands, aged, dir, empty, harness_of};
 
@@ -147,6 +150,48 @@ fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
         assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
         install(&mut receiver, incoming);
         receiver.content().assert_is(&content);
+    }
+}
+
+/// A disk whose reads return zeros after the first.
+struct Fading<'a> {
+    disk: &'a dyn ReadDisk,
+    has_read: Cell<bool>,
+}
+
+impl ReadDisk for Fading<'_> {
+    fn list(&self, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskError> {
+        self.disk.list(dir)
+    }
+
+    fn len(&self, file: &DiskPath) -> Result<u64, DiskError> {
+        self.disk.len(file)
+    }
+
+    fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        match self.has_read.replace(true) {
+            true => Ok(vec![0; len].into()),
+            false => self.disk.read(file, offset, len),
+        }
+    }
+}
+
+#[test]
+fn a_segment_is_fetched_anew_if_its_verified_records_cannot_be_read_again() {
+    let mut sender = aged(22, 100);
+    let manifest = sender.checkpoint();
+    for is_fading in [false, true] {
+        let mut receiver = empty();
+        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
+        fetch(&sender, &mut receiver, &mut incoming, 1);
+        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
+        let fading = ReadOnly(Fading { disk: &receiver.disk, has_read: Cell::new(false) });
+        let next = incoming.next_missing(if is_fading { &fading } else { &receiver.disk });
+        let next = next.expect("a wrong read is no error").expect("most are missing");
+        assert_eq!(next.offset == 0, is_fading);
+        assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
+        install(&mut receiver, incoming);
+        receiver.content().assert_is(&sender.content());
     }
 }
 

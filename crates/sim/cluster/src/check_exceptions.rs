@@ -124,8 +124,6 @@ exceptions! {
     /// StopsForItsDisk: a member has lost a segment, and has no peer or has asked in vain for a store.
     /// It halts, since only a start goes back to an older snapshot.
     StopsForDamage,
-    /// StepsDoNotWait: a member without peers searches its disk for a lost record in one step.
-    ReadNotDeferred,
 }
 
 impl Exception {

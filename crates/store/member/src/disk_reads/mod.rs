@@ -14,8 +14,7 @@
 //! does, but is only checked for damage, and an earlier content serves for that.
 //!
 //! # Limits
-//! The reads of a start, and of the repair of a member without peers, still stop the member. A
-//! write that needs an old record delays all later entries.
+//! The reads of a start stop the member. A write that needs an old record delays all later entries.
 
 mod attempt;
 mod shelf;

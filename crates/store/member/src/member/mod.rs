@@ -527,7 +527,9 @@ impl Member {
         let Member { core, actions, snapshots, .. } = self;
         self.peer_logs.survey(core, actions);
         self.log_repair.scrub_log(core, snapshots, disk);
-        snapshots.release_old(core);
+        if !self.maintenance.needs_old_files(core) {
+            snapshots.release_old(core);
+        }
         snapshots.remove_unfinished(core, disk);
         snapshots.request_empty_entry(core, actions);
         self.hashes.step(core, actions, disk);

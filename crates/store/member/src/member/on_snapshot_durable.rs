@@ -54,7 +54,9 @@ impl Member {
         self.snapshots.keep(state);
         self.step(RaftEvent::Compact { snapshot, through });
         self.core.consensus.journal.compact(through);
-        self.snapshots.release_old(&mut self.core);
+        if !self.maintenance.needs_old_files(&self.core) {
+            self.snapshots.release_old(&mut self.core);
+        }
     }
 
     /// Loads the leader's durable snapshot for one step. Returns whether that has ended.

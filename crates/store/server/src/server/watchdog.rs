@@ -1,5 +1,4 @@
-//! Logs that the member's thread has stopped. It reads the store itself, so a disk that hangs in a
-//! read stops it, and then it cannot log that.
+//! Logs that the member's thread has stopped. It cannot log that itself.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -3,13 +3,18 @@
 //! Reads every segment past all damage: unreadable bytes are shown as such, and reading continues
 //! at the next seal. Never decides which records count: [`Wal::read`] does. Changes nothing.
 
+mod entry_search;
+
+use std::ops::ControlFlow;
+
 use bytes::Bytes;
 use prost::Message;
 use quorate_proto::raftpb::{Entry, HardState};
 use quorate_proto::walpb;
 
+pub use self::entry_search::EntrySearch;
 use crate::batch_reader::{HEADER, Item, Resume, Scan};
-use crate::disk::{DiskPath, ReadDisk};
+use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::{Corruption, WalError};
 use crate::record::RecordType;
 use crate::segment::{self, SegmentName};
@@ -149,51 +154,61 @@ pub fn segment_until(
     let name = SegmentName { sequence: segment.sequence, first_index: segment.first_index };
     let mut scan = Scan::open(disk, &segment.file, name, chain)?;
     while !is_done() {
-        let offset = scan.at;
-        let bad = match scan.next()? {
-            Item::Record { kind, data, .. } => {
-                let chain = scan.chain.unwrap_or_default();
-                show(SegmentItem { offset, what: decode(kind, scan.data(data), chain) });
-                continue;
-            }
-            Item::Seal(seal) => {
-                show(SegmentItem { offset, what: ItemKind::Seal(public_seal(&seal)) });
-                for (offset, _) in scan.flipped.drain(..) {
-                    show(SegmentItem { offset, what: ItemKind::FlippedBit });
-                }
-                continue;
-            }
-            Item::Stop(bad) => bad,
-        };
-        let header = scan.header < HEADER.len();
-        if bad.is_none() && scan.reader.zero_from(offset)? && !header {
-            show(SegmentItem { offset, what: ItemKind::End });
-            return Ok(scan.chain);
+        if let ControlFlow::Break(chain) = show_next(&mut scan, &mut show)? {
+            return Ok(chain);
         }
-        let found = bad.unwrap_or(match header {
-            true => Corruption::NoHeader,
-            false => Corruption::Length { field: 0 },
-        });
-        let Some(next) = scan.find_seal(offset)? else {
-            let end = scan.reader.end_of_data(offset)?;
-            show(SegmentItem { offset, what: ItemKind::Unreadable { end, found } });
-            return Ok(None);
-        };
-        let ahead = next.start > offset || (next.start == offset && scan.chain.is_some());
-        let resume = Resume::from(&next, ahead);
-        let end = if resume.chain.is_some() { next.at } else { next.start };
-        if end > offset || resume.chain.is_none() {
-            show(SegmentItem { offset, what: ItemKind::Unreadable { end, found } });
-        }
-        if resume.chain.is_some() {
-            show(SegmentItem {
-                offset: next.at,
-                what: ItemKind::SealOfDamaged(public_seal(&next.seal)),
-            });
-        }
-        scan.resume(&resume);
     }
     Ok(None)
+}
+
+/// Shows the next record, seal or stretch of damage. Breaks at the segment's end, with the chain's
+/// value there if that is known.
+fn show_next(
+    scan: &mut Scan<'_>,
+    show: &mut impl FnMut(SegmentItem),
+) -> Result<ControlFlow<Option<u32>>, DiskError> {
+    let offset = scan.at;
+    let bad = match scan.next()? {
+        Item::Record { kind, data, .. } => {
+            let chain = scan.chain.unwrap_or_default();
+            show(SegmentItem { offset, what: decode(kind, scan.data(data), chain) });
+            return Ok(ControlFlow::Continue(()));
+        }
+        Item::Seal(seal) => {
+            show(SegmentItem { offset, what: ItemKind::Seal(public_seal(&seal)) });
+            for (offset, _) in scan.flipped.drain(..) {
+                show(SegmentItem { offset, what: ItemKind::FlippedBit });
+            }
+            return Ok(ControlFlow::Continue(()));
+        }
+        Item::Stop(bad) => bad,
+    };
+    let header = scan.header < HEADER.len();
+    if bad.is_none() && scan.reader.zero_from(offset)? && !header {
+        show(SegmentItem { offset, what: ItemKind::End });
+        return Ok(ControlFlow::Break(scan.chain));
+    }
+    let found = bad.unwrap_or(match header {
+        true => Corruption::NoHeader,
+        false => Corruption::Length { field: 0 },
+    });
+    let Some(next) = scan.find_seal(offset)? else {
+        let end = scan.reader.end_of_data(offset)?;
+        show(SegmentItem { offset, what: ItemKind::Unreadable { end, found } });
+        return Ok(ControlFlow::Break(None));
+    };
+    let ahead = next.start > offset || (next.start == offset && scan.chain.is_some());
+    let resume = Resume::from(&next, ahead);
+    let end = if resume.chain.is_some() { next.at } else { next.start };
+    if end > offset || resume.chain.is_none() {
+        show(SegmentItem { offset, what: ItemKind::Unreadable { end, found } });
+    }
+    if resume.chain.is_some() {
+        let what = ItemKind::SealOfDamaged(public_seal(&next.seal));
+        show(SegmentItem { offset: next.at, what });
+    }
+    scan.resume(&resume);
+    Ok(ControlFlow::Continue(()))
 }
 
 fn public_seal(seal: &crate::record::seal::Seal) -> Seal {

@@ -3,8 +3,8 @@
 use quorate_proto::raftpb::Entry;
 
 use super::*;
-use crate::WalOptions;
 use crate::disk::{Disk, DiskOp, MemDisk};
+use crate::{LogEnd, WalOptions};
 
 fn dir() -> DiskPath {
     DiskPath::new("wal").expect("a valid name")
@@ -99,6 +99,37 @@ fn any_flipped_bit_hides_one_batch_at_most_and_is_shown() {
             };
             assert!(shown.iter().flatten().filter(bad).count() > 0, "byte {at} of {}", file.file);
             assert!(entries(&shown).len() >= 5, "byte {at} of {}", file.file);
+        }
+    }
+}
+
+#[test]
+fn a_search_finds_the_entries_of_an_inspection_whatever_its_budget_and_the_damage() {
+    let sound = written();
+    let (files, _) = segments(&sound, &dir()).expect("a log");
+    let last = files.last().expect("there are two");
+    let end = LogEnd { sequence: last.sequence, offset: last.bytes };
+    for (file, byte) in files.iter().flat_map(|it| (0..700).step_by(7).map(move |at| (it, at))) {
+        let mut disk = sound.clone();
+        disk.flip_bit(&file.file, 8 * byte);
+        let mut expected = Vec::new();
+        for file in files.iter().rev() {
+            let note = |item: SegmentItem| {
+                if let ItemKind::Entry(entry) = item.what {
+                    expected.push(entry);
+                }
+            };
+            segment(&disk, file, None, note).expect("a healthy disk");
+        }
+        assert!(expected.len() >= 4, "{} at {byte}", file.file);
+        for budget in [0, 300, u64::from(u32::MAX)] {
+            let (mut search, mut found) = (EntrySearch::new(dir(), end), Vec::new());
+            while !search.is_done() {
+                let before = found.len();
+                search.step(&disk, budget, |entry| found.push(entry));
+                assert!((found.len() - before) as u64 <= 1 + budget / 150);
+            }
+            assert_eq!(found, expected, "{} at {byte}, in steps of {budget}", file.file);
         }
     }
 }

@@ -4,13 +4,10 @@
 //! reads, TimeBounds holds the member to all promises except those of the work that has asked. An
 //! entry that waits delays all later ones, so this also checks that it can need a record.
 
-use quorate_engine::FileKind;
 use quorate_member::Request;
 use quorate_mvcc::PutRequest;
-use quorate_oracle::disk_layout::directory;
 
-use crate::check_exceptions::Exception;
-use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
+use crate::invariants::{Breach, Checked, Context, Invariant, MemberStep, ensure};
 
 pub(crate) const NAME: &str = "StepsDoNotWait";
 pub(crate) const STATEMENT: &str =
@@ -37,15 +34,9 @@ impl Invariant for StepsDoNotWait {
         let Some(path) = waits.for_bytes.as_ref().or(waits.for_metadata.as_ref()) else {
             return Ok(());
         };
-        let may_be_damaged = run.shadow.members[node].was_damaged
-            || step.disk.has_misread(directory(FileKind::Store));
-        let is_allowed = run.shadow.exceptions.allow(
-            Exception::ReadNotDeferred,
-            may_be_damaged && activity.is_about_damage && run.shadow.is_alone(node),
-        );
-        ensure(is_allowed, NAME, "step-reads", &[&node], || {
-            format!("n{node} waits for a read of {path}, and handles nothing else meanwhile")
-        })
+        let message =
+            format!("n{node} waits for a read of {path}, and handles nothing else meanwhile");
+        Err(Breach::new(NAME, "step-reads", &[&node], message))
     }
 }
 

@@ -69,8 +69,6 @@ pub(crate) struct Activity {
     pub(crate) reads_for_entry: Option<LogIndex>,
     /// The reads that the member has made itself.
     pub(crate) waits: Waits,
-    /// Whether it made them while it repaired its store without peers.
-    pub(crate) is_about_damage: bool,
     /// Whether it has asked a peer for its store, in any step since its start.
     pub(crate) has_wanted_store: bool,
     /// The first log entry that changed.
@@ -179,7 +177,6 @@ impl Activity {
         self.completed = None;
         self.reads_for_entry = None;
         self.waits = Waits::default();
-        self.is_about_damage = false;
         self.changed_from = None;
         self.batch_failed = false;
         self.halted = None;

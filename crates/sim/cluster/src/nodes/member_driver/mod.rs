@@ -383,16 +383,11 @@ impl MemberNode {
     fn work(&mut self, io: &mut Io<'_>, step: impl FnOnce(&mut Member, &dyn Disk)) {
         // Invariants read the store between steps, which its meter counts too.
         let before = self.member.work_done();
-        let repaired = self.member.health().repaired;
         let disk = self.disk.for_step(io.contents());
         step(&mut self.member, &disk);
         let waits = disk.0.waits.into_inner();
         if waits.for_bytes.is_some() || waits.for_metadata.is_some() {
             self.activity.waits = waits;
-            let is_repairing =
-                self.member.damage().next().is_some() || self.member.health().repaired > repaired;
-            let is_alone = self.member.view().configuration.members().len() <= 1;
-            self.activity.is_about_damage = is_repairing && is_alone;
         }
         self.activity.work += self.member.work_done() - before;
         let Some(steps) = self.steps else { return };

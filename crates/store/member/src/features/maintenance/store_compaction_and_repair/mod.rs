@@ -23,8 +23,9 @@ use quorate_mvcc::{
 };
 use quorate_raft::NodeId;
 use quorate_vfs::{Disk, Uncached};
+use quorate_wal::inspect::EntrySearch;
 
-use self::local_repair::LostRecord;
+use self::local_repair::{LogSearch, LostRecord};
 use self::repair_from_peers::PeerAnswer;
 use super::scrub_pace::ScrubPace;
 use crate::action_queue::{Action, Actions};
@@ -32,6 +33,7 @@ use crate::api::damage_counters::Health;
 use crate::api::disk_reads::Reader;
 use crate::api::inputs_and_outputs::Timer;
 use crate::core::Core;
+use crate::disk_reads::Attempt;
 use crate::features::snapshots::Snapshots;
 use crate::time::Time;
 
@@ -47,6 +49,8 @@ pub(crate) struct StoreMaintenance {
     snapshot_scrubber: SnapshotScrubber,
     snapshot_pace: ScrubPace,
     damaged: Vec<KnownDamage>,
+    /// A single member's search of its log.
+    search: Option<EntrySearch>,
     /// A record that a single-member cluster can recover from no file.
     lost: Option<LostRecord>,
     /// The records that peers have asked for, while they are being read.
@@ -70,6 +74,9 @@ struct KnownDamage {
     answer: Option<PeerAnswer>,
     /// How often a local repair has failed.
     failures: u32,
+    /// Whether it has failed in the present attempt.
+    is_failing: bool,
+    log_search: LogSearch,
     /// The damage has cost the member a snapshot that it had received. Only another one ends it.
     is_of_received: bool,
 }
@@ -97,7 +104,7 @@ impl KnownDamage {
             Ok(()) | Err(RepairError::Gone) => true,
             Err(RepairError::NotYet) => false,
             Err(_) => {
-                self.failures += 1;
+                self.is_failing = true;
                 false
             }
         }
@@ -129,6 +136,8 @@ impl StoreMaintenance {
                 requested_at: None,
                 answer: None,
                 failures: 0,
+                is_failing: false,
+                log_search: LogSearch::NotBegun,
                 is_of_received: false,
             });
         }
@@ -187,7 +196,7 @@ impl StoreMaintenance {
     }
 
     /// Goes on with a step of the store's scrubber that has lacked a read, and begins to repair what
-    /// it finds. A member without peers must take no write between the finding and its verdict.
+    /// it finds.
     pub(crate) fn resume_scrubbing(
         &mut self,
         core: &mut Core,
@@ -255,18 +264,29 @@ impl StoreMaintenance {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
+        if self.needs_old_files(core) {
+            return self.salvage(core, snapshots, actions, disk);
+        }
+        self.end_search(LogSearch::NotBegun);
         if self.damaged.is_empty() {
             return core.disk_reads.abandon(Reader::Repair);
-        }
-        if core.consensus.repair_peers().is_empty() {
-            return self.salvage(core, snapshots, actions, disk);
         }
         // A disk may take many seconds to give up on a bad sector.
         let attempt = core.disk_reads.attempt(Reader::Repair, disk);
         self.use_answers(core, &attempt);
         self.rewrite_keys(core, actions, &attempt);
         self.request_records(core, actions, &attempt);
-        core.disk_reads.finish(attempt);
+        self.finish_attempt(core, attempt);
+    }
+
+    /// Ends an attempt at repairs, and returns whether it has lacked a read. Its failures do not count
+    /// then, since the next one gets the same results again, a misread among them.
+    fn finish_attempt(&mut self, core: &Core, attempt: Attempt<'_>) -> bool {
+        let waits = core.disk_reads.finish(attempt);
+        for known in &mut self.damaged {
+            known.failures += u32::from(std::mem::take(&mut known.is_failing) && !waits);
+        }
+        waits
     }
 
     /// Rebuilds damaged keys files, which are needed to identify the change in a damaged record.

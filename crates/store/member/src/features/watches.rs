@@ -307,14 +307,19 @@ impl WatchStreams {
             return self.watches.take_turn(store, disk);
         };
         let reader = Reader::Watches(position);
+        let are_others_reading = core.disk_reads.is_waiting(reader);
         let attempt = core.disk_reads.attempt(reader, disk);
         let turn = |watches: &mut Watches| watches.take_turn(store, &attempt);
         let damage = self.watches.retrying_unless_at(Some(position), turn);
         if damage.iter().any(|damage| !damage.is_not_ready()) {
             attempt.0.note_damage();
         }
-        if core.disk_reads.finish(attempt) && !self.watches.is_blocked_at(position) {
+        let has_lacked = core.disk_reads.finish(attempt);
+        if has_lacked && !self.watches.is_blocked_at(position) {
             core.disk_reads.abandon(reader);
+        } else if !has_lacked && are_others_reading {
+            // The end of this attempt has dropped their reads, so they have to ask again.
+            self.watches.retry_at(position);
         }
         damage
     }

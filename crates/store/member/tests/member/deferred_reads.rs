@@ -13,7 +13,7 @@ use quorate_mvcc::{
     WatchNews, WatchRequest,
 };
 use quorate_raft::{NodeId, Role};
-use quorate_vfs::{DiskError, MemDisk};
+use quorate_vfs::{DiskError, MemDisk, ReadDisk};
 
 use super::cluster_harness::{Group, SECOND, get, put, value};
 
@@ -343,4 +343,76 @@ fn a_disk_that_reads_for_the_transfer_of_a_snapshot_is_not_stalled() {
         group.read(index, batch);
         assert!(!group.members[index].is_disk_stalled(), "{unseen:?}");
     }
+}
+
+#[test]
+fn a_single_member_serves_while_it_searches_its_log_and_keeps_that_for_the_search() {
+    let mut group = Group::with(1, |config| {
+        cold(config);
+        config.snapshot_every = 5;
+        config.wal.segment_bytes = 1 << 10;
+        config.store.segment_bytes = 1 << 10;
+    });
+    group.campaign(0);
+    group.settle();
+    group.write([put("a", "only in the log")]);
+    group.write((0..4).map(|_| put("b", "x".repeat(600).leak())));
+    group.hold_reads(0);
+    let disk = &mut group.disks[0];
+    let file = disk.files().find(|file| file.name().ends_with(".data")).cloned().expect("a file");
+    let bytes = disk.read(&file, 0, 512).expect("it is there");
+    let value_at = bytes.windows(4).position(|it| it == b"only").expect("it is written") as u64;
+    assert!((0..2).all(|bit| disk.flip_bit(&file, 8 * value_at + bit)));
+    group.fire(0, Timer::Upkeep);
+    for _ in 0..100 {
+        let Some(batch) = group.take_read(0) else { break };
+        // A step that read for itself would find no file.
+        let results = Input::Reads(batch.execute(&group.disks[0]));
+        group.members[0].handle(group.now, results, &MemDisk::new());
+        group.collect(0);
+        if group.members[0].health().found > 0 {
+            // Each of these brings a snapshot.
+            group.write((0..5).map(|_| put("b", "up")));
+        }
+    }
+    assert_eq!(group.members[0].health().repaired, 1);
+    let read = group.ask(0, get("a"));
+    group.fire(0, Timer::Upkeep);
+    finish_reads(&mut group, Vec::new());
+    assert_eq!(value(group.answer(read)), Some("only in the log".into()));
+    assert_eq!(group.members[0].manifests().len(), 2, "the old snapshots are released");
+}
+
+#[test]
+fn a_watch_whose_reads_are_slower_than_another_of_its_stream_gets_its_share_of_the_credit() {
+    let mut group = scattered();
+    let deleted_at = group.members[0].store().revision().next();
+    group.ask(0, delete_with_values());
+    finish_reads(&mut group, Vec::new());
+    let ask = |group: &mut Group, request| {
+        group.input(0, Input::Watch { stream: StreamId(1), request });
+    };
+    for (start, prev_kv) in [(Revision(1), false), (deleted_at, true)] {
+        let (key, range_end, start) = ("a/".into(), "a0".into(), Some(start));
+        let watch = WatchRequest { key, range_end, start, prev_kv, ..WatchRequest::default() };
+        ask(&mut group, StreamRequest::Create(watch));
+    }
+    // Each time there is credit for one response.
+    let mut granted = 0;
+    for _ in 0..4 {
+        let mut slow = Vec::new();
+        for _ in 0..8 {
+            group.members[0].handle(group.now, Input::Timer(Timer::Watches), &group.disks[0]);
+            let mut batches = take_reads(&mut group);
+            slow.extend(batches.extract_if(.., |it| it.reader == Reader::Watches(deleted_at)));
+            batches.into_iter().for_each(|batch| group.read(0, batch));
+        }
+        finish_reads(&mut group, slow);
+        let used = group.told[&(0, StreamId(1))].iter().map(|it| it.size() as u64).sum::<u64>();
+        ask(&mut group, StreamRequest::Room(used + 1 - granted));
+        granted = used + 1;
+    }
+    let events = events(&group);
+    let (with_previous, without) = events.iter().partition::<Vec<_>, _>(|it| it.is_some());
+    assert!(with_previous.len() == KEYS && without.len() < KEYS, "{}", without.len());
 }

@@ -156,6 +156,12 @@ impl Cohorts {
         concerned.for_each(|cohort| cohort.bookmark = None);
     }
 
+    /// The watchers of the cohorts that were blocked since the id `known`.
+    fn watchers_since(&self, known: CohortId) -> Vec<WatcherId> {
+        let newer = self.blocked.range(CohortId(known.0 + 1)..);
+        newer.flat_map(|id| self.by_id[id].index.ids()).collect()
+    }
+
     /// Lets the cohorts that were blocked at `position` since the id `known` repeat only one turn.
     fn set_bookmarks(&mut self, known: CohortId, position: Revision, bookmark: Option<Bookmark>) {
         let newer = self.by_id.range_mut(CohortId(known.0 + 1)..).map(|(_, cohort)| cohort);
@@ -271,6 +277,10 @@ impl Watches {
         self.deliver(batch, &mut cohort.index);
         self.place_after_turn(id, cohort, reached.is_blocked);
         self.cohorts.set_bookmarks(known, begin, bookmark);
+        // A repair may take long. A read does not, and others would use up the credit during each.
+        if !damage.iter().all(Damage::is_not_ready) {
+            self.cohorts.watchers_since(known).into_iter().for_each(|id| self.release_credit(id));
+        }
         damage
     }
 
@@ -386,7 +396,7 @@ impl Watches {
         }
     }
 
-    /// Lets watchers wait for the repair of a damaged record, at its revision.
+    /// Lets watchers wait for a record to be read or repaired, at its revision.
     pub(super) fn block(&mut self, position: Revision, watchers: &[WatcherId]) {
         let mut index = WatcherIndex::default();
         for id in watchers {
@@ -395,7 +405,6 @@ impl Watches {
         let cohort = self.cohorts.block(Cohort { position, bookmark: None, index });
         for id in watchers {
             self.set_state(*id, WatcherState::Behind(cohort), position);
-            self.release_credit(*id);
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Flow control: the credit of a stream, and the order in which its watchers get scarce credit.
 //!
 //! A stream without credit causes no work, and no waiting watcher starves. A resumed watcher may
-//! need several turns to reach its next event, and others could use up the credit each time. So the
-//! credit is reserved for the watcher that has had no events for longest. Until it gets them, the
-//! others receive events only if that leaves some credit.
+//! need several turns or reads to reach its next event, and others could use up the credit each time.
+//! So the credit is reserved for the watcher that has had no events for longest. Until it gets them,
+//! the others receive events only if that leaves some credit.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ impl Credit {
     }
 
     /// Whether a watcher may be sent these events now. One of a lower rank than the reservation
-    /// goes first: it may have passed that on to wait for a read, which it would have to repeat.
+    /// goes first: it may have passed that on to wait for a repair.
     pub(super) fn admits(&self, rank: Rank, events: &[Arc<ChangeEvent>]) -> bool {
         if self.reserved.is_none_or(|(reserved, _)| rank <= reserved) {
             return self.is_left();

@@ -196,12 +196,13 @@ impl Elections {
         messages: &mut Messages,
     ) {
         let view = member.view();
-        if led == Some(view.term) && voters(view.configuration).any(|id| id == view.id) {
+        if led == Some(view.term) {
             let is_recent = |replied: &Instant| clock.is_early(Promise::StepDown, *replied);
             let is_heard = |id| id == view.id || self.replies.get(&id).is_some_and(is_recent);
             let is_stuck = !clock.is_early(Promise::Abdicate, messages.stuck_since);
             self.abdicated_at = is_stuck.then_some(clock.now);
-            if Group::of(view.configuration).has_quorum_where(is_heard) && !is_stuck {
+            let is_voter = voters(view.configuration).any(|id| id == view.id);
+            if is_voter && Group::of(view.configuration).has_quorum_where(is_heard) && !is_stuck {
                 clock.report(Promise::StepDown, "early");
             }
         }

@@ -62,7 +62,12 @@ pub(crate) struct Witness {
 impl Witness {
     /// The newer of the intact copies. `None` if the log is older than witnesses, or has lost both.
     pub(crate) fn read(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Option<Witness>, DiskError> {
-        let copies = match read_copies(disk, dir) {
+        let mut copies = read_copies(disk, dir);
+        // A read that has gone astray must not cost the only intact copy.
+        if !copies.iter().any(|copy| matches!(copy, Ok(Some(_)))) {
+            copies = read_copies(disk, dir);
+        }
+        let copies = match copies {
             [Err(DiskError::NotFound { .. }), _] => return Ok(None),
             [Ok(Some(intact)), Err(DiskError::Io { .. })]
             | [Err(DiskError::Io { .. }), Ok(Some(intact))] => return Ok(Some(intact)),

@@ -149,7 +149,11 @@ pub(super) fn check_is_new(disk: &dyn Disk, layout: &Layout) -> Result<(), Recov
 /// Reads the log. One that has lost all from its first seal on has the bytes of a new log of
 /// etcd's. Only the store's directory, which etcd lacks, shows that it is ours and damaged.
 pub(super) fn read_log(disk: &dyn Disk, layout: &Layout) -> Result<Contents, WalError> {
-    let read = || Wal::read(disk, &layout.wal);
+    let read = || match Wal::read(disk, &layout.wal) {
+        // A read may have gone astray.
+        Err(WalError::Corrupt { .. }) => Wal::read(disk, &layout.wal),
+        read => read,
+    };
     let contents = confirm_damage(disk, layout, read, |it| it.damage().len().min(1))?;
     let is_bare_header = !contents.is_sealed() && contents.entries().next().is_none();
     if !is_bare_header || disk.list(&layout.store).is_err() {

@@ -99,6 +99,17 @@ fn a_witness_is_unreadable_only_without_both_copies() {
 }
 
 #[test]
+fn a_wrong_read_of_the_only_intact_copy_does_not_hide_a_lost_vote() {
+    let (mut disk, mut wal) = voted();
+    let (last, end) = (segments(&disk).pop().expect("there is one"), wal.end().offset);
+    save(&mut disk, &mut wal, Some(state(5, 2, 2)), &[]);
+    disk.write(&last, end, &vec![0; (wal.end().offset - end) as usize]).expect("a segment");
+    disk.flip_bit(&witness(), 8 * 4100);
+    disk.arm(quorate_vfs::DiskFailure::MisdirectedRead { dir: dir(), place: 3 });
+    assert_eq!(read(&disk).damage().len(), 1);
+}
+
+#[test]
 fn a_single_wrong_read_of_the_witness_is_not_reported_as_damage() {
     let (disk, wal) = voted();
     let mut misread = disk.clone();

@@ -86,16 +86,13 @@ impl<'a> Repairer<'a> {
             self.rewrite(slot);
             return Ok(());
         }
-        let dir =
-            &self.keyspace.log().storage.as_ref().expect("a store with files has a directory").dir;
-        let file = damage.segment.data_file(dir);
-        self.keyspace.log_mut().enqueue_durable(file, offset, Bytes::from(frame));
+        self.keyspace.log_mut().enqueue_repair(damage.segment, offset, Bytes::from(frame));
         self.resume_merges();
         Ok(())
     }
 
-    /// Reads a damaged record again, and returns whether it is intact or gone. If only the page
-    /// cache has it intact, that copy repairs the medium.
+    /// Reads a damaged record again, and returns whether it is intact, gone or being overwritten. If
+    /// only the page cache has it intact, that copy repairs the medium.
     pub(crate) fn recheck_record(
         &mut self,
         segment: SegmentId,
@@ -103,6 +100,10 @@ impl<'a> Repairer<'a> {
         disk: &dyn Disk,
     ) -> bool {
         let Some(slot) = self.keyspace.log().slot_of(segment) else { return true };
+        if self.keyspace.log().is_being_repaired(segment, offset) {
+            self.resume_merges();
+            return true;
+        }
         let segment = self.keyspace.log().segment(slot);
         let log = self.keyspace.log();
         let Some(entry) = log.keys_entry(segment, offset, disk) else { return false };

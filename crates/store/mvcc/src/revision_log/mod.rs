@@ -95,6 +95,8 @@ pub(crate) struct RevisionLog {
     is_in_flight: bool,
     /// The segments into whose files the batch in flight writes.
     segments_in_flight: BTreeSet<SegmentId>,
+    /// The damaged records that are being overwritten, each with the batch that does so.
+    repairs: BTreeMap<(SegmentId, u32), u64>,
     /// How many batches were returned.
     batches: u64,
     /// In a cell, since reads fill it and have only `&self`.
@@ -130,6 +132,7 @@ impl RevisionLog {
             queue: Vec::new(),
             is_in_flight: false,
             segments_in_flight: BTreeSet::new(),
+            repairs: BTreeMap::new(),
             batches: 0,
             cache: RefCell::new(Cache::new(cache_bytes)),
             keys_block: RefCell::new(None),

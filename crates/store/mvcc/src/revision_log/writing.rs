@@ -5,7 +5,7 @@
 //! when a checkpoint is taken: so a checkpoint costs the same however large the store is.
 
 use bytes::Bytes;
-use quorate_vfs::{DiskOp, DiskPath};
+use quorate_vfs::DiskOp;
 
 use super::record::{FrameHeader, HEADER_BYTES};
 use super::segment::{SegmentId, SegmentInfo};
@@ -55,13 +55,21 @@ impl RevisionLog {
         self.queue.extend(operations);
     }
 
-    /// Queues a write and a sync. Consecutive writes to one file share the sync.
-    pub(crate) fn enqueue_durable(&mut self, file: DiskPath, offset: u32, data: Bytes) {
+    /// Queues the write and the sync that replace a record. Consecutive ones in a file share the sync.
+    pub(crate) fn enqueue_repair(&mut self, segment: SegmentId, offset: u32, data: Bytes) {
+        self.repairs.insert((segment, offset), self.next_batch());
+        let storage = self.storage.as_ref().expect("a store with files has a directory");
+        let file = segment.data_file(&storage.dir);
         let sync = DiskOp::Sync { file: file.clone() };
         if self.queue.last() == Some(&sync) {
             self.queue.pop();
         }
         self.queue.extend([DiskOp::Write { file, offset: offset.into(), data }, sync]);
+    }
+
+    /// Whether a record's repair is queued or in flight.
+    pub(crate) fn is_being_repaired(&self, segment: SegmentId, offset: u32) -> bool {
+        self.repairs.contains_key(&(segment, offset))
     }
 
     /// The number of the batch that will hold the queued operations.
@@ -132,6 +140,7 @@ impl RevisionLog {
         assert!(self.is_in_flight, "a batch is done after it was handed out");
         self.is_in_flight = false;
         self.segments_in_flight.clear();
+        self.repairs.retain(|_, batch| *batch > self.batches);
         let submitted = std::mem::take(&mut self.submitted);
         self.encoded -= submitted;
         let mut body = Vec::new();

@@ -131,8 +131,8 @@ impl Store {
         self.keyspace.log().cached_body(damage)
     }
 
-    /// Reads a damaged record once more, and returns whether it is intact: the disk may have
-    /// misdirected the first read.
+    /// Reads a damaged record once more, and returns whether it needs no repair: the disk may have
+    /// misdirected the first read, or not have written an earlier repair yet.
     pub fn recheck_record(&mut self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> bool {
         self.repairer().recheck_record(segment, offset, disk)
     }

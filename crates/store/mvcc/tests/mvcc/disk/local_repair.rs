@@ -49,6 +49,11 @@ fn any_single_flipped_bit_of_a_record_is_corrected() {
             let found = scrub(&machine);
             let [damage] = &found[..] else { panic!("{file}, bit {bit}: {found:?}") };
             assert!(machine.store.salvage(damage, &[], &machine.disk), "{file}, bit {bit}");
+            let DamagedPart::Record { offset, .. } = damage.part else { panic!("{damage}") };
+            assert!(
+                machine.store.recheck_record(segment.id, offset, &machine.disk),
+                "it is queued"
+            );
             machine.flush();
             assert_eq!(scrub(&machine), [], "{file}, bit {bit}");
             if bit % 201 == 0 {

@@ -59,7 +59,11 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
             shadow.exceptions.allow(Exception::StopsAsSoleMember, is_lost)
         }
         HaltReason::Unrepairable(_) => {
-            shadow.exceptions.allow(Exception::StopsForDamage, is_in_store)
+            // A snapshot that damage has kept from loading stays lost, even if its files are repaired.
+            let replica = &shadow.members[member];
+            let is_unloaded =
+                replica.had_damaged_store && replica.state.applied < replica.state.snapshot;
+            shadow.exceptions.allow(Exception::StopsForDamage, is_in_store || is_unloaded)
         }
         _ => false,
     };

@@ -23,7 +23,8 @@ exceptions! {
     /// Liveness: such a member waits for a person.
     RefusingMemberStaysDown,
     /// Liveness: damage has hit a quorum. The intact entries make no log that reaches what it may
-    /// have lost, or no disk has a record that a store lacks.
+    /// have lost, or no other store has a record that one lacks. If that ends, the cluster has half its
+    /// bound from then on.
     BeyondRepair,
     /// StopsForItsDisk: a member without peers has no copy of a damaged record. It must take no
     /// further write, which the restoring of a backup would lose.

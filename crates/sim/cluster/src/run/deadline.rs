@@ -1,17 +1,19 @@
 //! The deadline of a phase, and the one loop that waits for it.
 //!
 //! A deadline is the schedule's `live_within` and the timers that the phase has to sit out. It
-//! counts from the end of any disk batch that a fault has slowed. Beyond that, only the exceptions
-//! of `deadline_extensions` prolong it, each by finite progress or up to a limit.
+//! counts from the end of any disk batch that a fault has slowed. Beyond that, only exceptions such as
+//! those of `deadline_extensions` prolong it, each by finite progress or up to a limit.
 
 use quorate_engine::{Nanos, World, WorldTime};
 use quorate_oracle::symptom::Symptom;
 
 use super::engine_adapter::Cluster;
-use super::{PhaseResult, removed_members};
+use super::{PhaseResult, beyond_repair, removed_members};
 use crate::check_exceptions::Exception;
 
 pub(super) const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
+/// How often the disks are examined for damage beyond repair, which takes longer than a poll.
+const EXAMINATION_INTERVAL: Nanos = Nanos::from_secs(1);
 /// A schedule may slow a batch until the end of simulated time, where a deadline would overflow.
 const MAX_SLOWED_BATCH: Nanos = Nanos::from_secs(3_600);
 
@@ -22,7 +24,8 @@ pub(super) struct Deadline {
     disk_delay: Nanos,
     /// The latest time that an exception allows.
     extension: Option<(WorldTime, Exception)>,
-    /// The time that the cluster has after each of the operator's changes.
+    /// The time that the cluster has after each of the operator's changes, and after damage has
+    /// ceased to be beyond repair.
     pub(super) after_change: Nanos,
 }
 
@@ -69,6 +72,7 @@ impl Deadline {
     ) -> PhaseResult {
         let backlog = |world: &World<Cluster>| world.system().planned_changes(&world.view()).len();
         let (mut left, mut counted) = (backlog(world), Vec::new());
+        let (mut examined_at, mut was_beyond_repair) = (world.now(), false);
         loop {
             removed_members::stop(world)?;
             let now = world.now();
@@ -76,6 +80,14 @@ impl Deadline {
                 self.extend(Exception::OperatorBacklog, now + self.after_change);
             }
             let missing = missing(world, &mut self);
+            if missing.is_some() && now >= self.end().min(examined_at + EXAMINATION_INTERVAL) {
+                // A compaction may end the need for a lost record. Only then can a recovery begin.
+                let is_beyond_repair = beyond_repair::explains(world);
+                if was_beyond_repair && !is_beyond_repair {
+                    self.extend(Exception::BeyondRepair, now + self.after_change);
+                }
+                (examined_at, was_beyond_repair) = (now, is_beyond_repair && !self.has_passed(now));
+            }
             if missing.is_none() || now >= self.end() {
                 return Ok(missing);
             }

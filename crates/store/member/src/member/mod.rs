@@ -384,6 +384,7 @@ impl Member {
                 self.snapshots.fetch_from_leader(message, &payloads, &damaged, core, actions, disk);
             }
             PeerMessage::Raft { message, payloads } => {
+                self.repair_from_peers.note_candidate(&message, &self.core);
                 self.step_with(RaftEvent::Message(message), &payloads, None);
             }
             PeerMessage::Store { from, message, .. } => {

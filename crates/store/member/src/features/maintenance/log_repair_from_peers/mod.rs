@@ -16,7 +16,9 @@ mod loose_entries;
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
-use quorate_raft::{Configuration, EntryMeta, LogIndex, NodeId, Raft, RaftEvent, Term};
+use quorate_raft::{
+    Body, Configuration, EntryMeta, LogIndex, Message, NodeId, Raft, RaftEvent, Term,
+};
 use quorate_wal::Salvaged;
 
 use self::loose_entries::{LooseEntries, Position, is_wanted};
@@ -33,7 +35,7 @@ use crate::core::Core;
 pub(crate) struct LogRepairFromPeers {
     /// From this member's damaged segments, from its log, and from its peers.
     entries: LooseEntries,
-    /// The peers that have asked this member since it last asked them.
+    /// The peers that have asked this member for entries or its vote since it last asked them.
     askers: BTreeSet<NodeId>,
     round: Option<Round>,
     /// How often the member has taken a repaired log.
@@ -59,6 +61,13 @@ impl LogRepairFromPeers {
     /// The further members to which the driver has to connect.
     pub(crate) fn joiners(&self) -> &[KnownMember] {
         self.round.as_ref().map_or(&[], |round| &round.joiners)
+    }
+
+    /// A member that has started over may know no peer but a candidate that it has to refuse.
+    pub(crate) fn note_candidate(&mut self, message: &Message, core: &Core) {
+        if matches!(message.body, Body::PreVote { .. }) && core.consensus.raft.doubt().is_some() {
+            self.askers.insert(message.from);
+        }
     }
 
     /// Whether a round should begin at the election timeout that is about to be handled. An ordinary

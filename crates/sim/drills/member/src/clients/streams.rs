@@ -137,9 +137,15 @@ impl Stream {
                 && matches!(it.request, Request::Auth(_) | Request::Alarm(_))
                 && Kind::of(&it.request) != Kind::Authenticate
         });
-        for index in restored.into_iter().chain(applied.map(|it| it.index)) {
-            self.recheck(index, &step.facts.log.model);
+        let mut changes = restored.into_iter().chain(applied.map(|it| it.index)).peekable();
+        // It serves the requests that have waited as soon as it has applied what it can without a read.
+        for pause in &step.record.applied_at_reads {
+            while let Some(index) = changes.next_if(|index| index <= pause) {
+                self.recheck(index, &step.facts.log.model);
+            }
+            self.serve_at(*pause, step);
         }
+        changes.for_each(|index| self.recheck(index, &step.facts.log.model));
         self.serve(step.after, step);
         if step.after.has_watch_behind || step.facts.has_rot || step.now == step.facts.resumed_at {
             self.watches.values_mut().for_each(|watch| watch.idle_since = step.now);
@@ -147,9 +153,13 @@ impl Stream {
     }
 
     fn serve(&mut self, member: &State, step: &ClientDrillStep<'_>) {
-        let at = member.applied;
-        while member.is_caught_up
-            && !(step.facts.log.has_auth(at) && is_issued_after(self.token.as_deref(), at))
+        if member.is_caught_up {
+            self.serve_at(member.applied, step);
+        }
+    }
+
+    fn serve_at(&mut self, at: LogIndex, step: &ClientDrillStep<'_>) {
+        while !(step.facts.log.has_auth(at) && is_issued_after(self.token.as_deref(), at))
             && let Some(request) = self.waiting.pop_front()
         {
             match request {

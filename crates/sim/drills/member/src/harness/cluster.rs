@@ -13,7 +13,7 @@ use quorate_member::{
     Attributes, BatchId, Config, DiskQueue, Error, HaltReason, Input, Member, Output, PeerMessage,
     Reader, Recovery, RecoveryError, Request, RequestToken, Response, Time, Timer, Version,
 };
-use quorate_raft::{NodeId, Role};
+use quorate_raft::{LogIndex, NodeId, Role};
 use quorate_vfs::{Disk, DiskOp, MemDisk};
 
 pub(crate) const MILLISECOND: u64 = 1_000_000;
@@ -103,6 +103,9 @@ pub(crate) struct Record {
     /// `None` for a start, or a call of another method.
     pub(crate) input: Option<Input>,
     pub(crate) outputs: Vec<Output>,
+    /// How far it had applied, once it had caught up, whenever it waited for reads. They take no time
+    /// here, and so belong to the step.
+    pub(crate) applied_at_reads: Vec<LogIndex>,
 }
 
 impl Record {
@@ -285,8 +288,8 @@ impl Cluster {
         let Node { member, readers, .. } = &mut self.nodes[node];
         let member = member.as_mut().expect("the member is up");
         member.handle(Time(self.now), input.clone(), disk);
-        let outputs = take_outputs(member, Time(self.now), disk, readers);
-        self.queue(Record { at: self.now, node, input: Some(input), outputs });
+        let (outputs, applied_at_reads) = take_outputs(member, Time(self.now), disk, readers);
+        self.queue(Record { at: self.now, node, input: Some(input), outputs, applied_at_reads });
     }
 
     /// Hands in a request, whose answer will be in `replies`.
@@ -447,11 +450,11 @@ impl Cluster {
     fn collect(&mut self, node: usize, input: Option<Input>) {
         let Node { member, disk, readers, are_reads_hung, .. } = &mut self.nodes[node];
         let member = member.as_mut().expect("the member is up");
-        let outputs = match are_reads_hung {
-            true => Vec::from_iter(std::iter::from_fn(|| member.poll())),
+        let (outputs, applied_at_reads) = match are_reads_hung {
+            true => (Vec::from_iter(std::iter::from_fn(|| member.poll())), Vec::new()),
             false => take_outputs(member, Time(self.now), disk, readers),
         };
-        self.queue(Record { at: self.now, node, input, outputs });
+        self.queue(Record { at: self.now, node, input, outputs, applied_at_reads });
     }
 
     fn queue(&mut self, record: Record) {
@@ -496,23 +499,25 @@ impl Cluster {
     }
 }
 
-/// Carries out a member's reads until it asks for no more, and returns its other outputs.
+/// Carries out a member's reads until it asks for no more. Returns its other outputs, and
+/// [`Record::applied_at_reads`].
 fn take_outputs(
     member: &mut Member,
     now: Time,
     disk: &dyn Disk,
     readers: &mut Vec<Reader>,
-) -> Vec<Output> {
+) -> (Vec<Output>, Vec<LogIndex>) {
     readers.clear();
-    let mut outputs = Vec::new();
+    let (mut outputs, mut applied) = (Vec::new(), Vec::new());
     for _ in 0..MAX_STEPS_AT_ONCE {
         match member.poll() {
             Some(Output::Reads(batch)) => {
                 readers.push(batch.reader);
+                applied.extend(member.is_caught_up().then(|| member.applied()));
                 member.handle(now, Input::Reads(batch.execute(disk)), disk);
             }
             Some(output) => outputs.push(output),
-            None => return outputs,
+            None => return (outputs, applied),
         }
     }
     panic!("a member reads without end, though no time passes");

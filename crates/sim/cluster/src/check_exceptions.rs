@@ -20,6 +20,9 @@ exceptions! {
     /// StartsAgain: a damaged member whose log names no peer, or may have lost the entries that
     /// did, has nobody to ask for what it lost.
     RefusesAsSoleMember,
+    /// StartsAgain: damage has hit a log of 0.6.0 before any start could give it a witness, so the
+    /// member's vote or its ids may be gone.
+    RefusesWithoutWitness,
     /// Liveness: such a member waits for a person.
     RefusingMemberStaysDown,
     /// Liveness: damage has hit a quorum. The intact entries make no log that reaches what it may

@@ -6,9 +6,9 @@
 
 use quorate_engine::FileKind;
 use quorate_oracle::consensus::slot_at;
-use quorate_oracle::disk_layout::{directory, is_set_aside};
+use quorate_oracle::disk_layout::{directory, is_set_aside, log_segments, witness_file};
 use quorate_raft::LogIndex;
-use quorate_vfs::{DiskPath, MemDisk};
+use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::Wal;
 
 use crate::check_exceptions::Exception;
@@ -61,9 +61,11 @@ pub(crate) fn check(
         format!("n{member} does not start, though {why}\n  {reason}")
     };
     if damage.in_log {
+        let lacks_witness = !log_segments(disk).is_empty() && disk.len(&witness_file()).is_err();
         let may_refuse = !has_permanent_peer(shadow, member);
         return ensure(
-            shadow.exceptions.allow(Exception::RefusesAsSoleMember, may_refuse),
+            shadow.exceptions.allow(Exception::RefusesAsSoleMember, may_refuse)
+                || shadow.exceptions.allow(Exception::RefusesWithoutWitness, lacks_witness),
             NAME,
             "refuses-intact-vote",
             &[&member, &reason.to_string()],

@@ -38,7 +38,8 @@ exceptions! {
     /// AcknowledgedIsDurable: damage has destroyed entries from the log's first rot on, or all
     /// snapshots. The member has to be in doubt instead.
     EntriesLostToDamage,
-    /// DamageHasCause: a read of such files has failed at this member, or has gone astray.
+    /// DamageHasCause: a read of such files has failed at this member, or has gone astray. StartsAgain:
+    /// several reads of one snapshot have.
     MisreadTakenForDamage,
     /// MonotonicMatch: a follower has reported such a loss, so its match index goes back.
     MatchLostToDamage,

@@ -4,7 +4,7 @@
 //! Owns the armed faults, and the counts of those that have struck. Draws no random numbers:
 //! callers pass random bits.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
@@ -72,8 +72,8 @@ pub(super) struct Faults {
     full: bool,
     struck: FaultCounts,
     failed_reads: u64,
-    /// The files of which a read has failed or was misdirected, although they were intact.
-    misread: BTreeSet<DiskPath>,
+    /// The files of which a read has failed or was misdirected, although they were intact, and how often.
+    misread: BTreeMap<DiskPath, u64>,
 }
 
 impl Faults {
@@ -133,7 +133,7 @@ impl Faults {
         let Some(position) = self.armed.iter().position(is_due) else { return false };
         self.armed.remove(position);
         self.failed_reads += 1;
-        self.misread.insert(file.clone());
+        *self.misread.entry(file.clone()).or_default() += 1;
         true
     }
 
@@ -158,7 +158,7 @@ impl Faults {
         }
         self.armed.remove(position);
         self.struck.misdirected_reads += 1;
-        self.misread.insert(file.clone());
+        *self.misread.entry(file.clone()).or_default() += 1;
         Some(wrong)
     }
 }
@@ -209,7 +209,14 @@ impl MemDisk {
     #[doc(hidden)]
     #[must_use]
     pub fn has_misread(&self, dir: &DiskPath) -> bool {
-        self.faults.borrow().misread.iter().any(|file| file.is_in(dir))
+        self.faults.borrow().misread.keys().any(|file| file.is_in(dir))
+    }
+
+    /// How often that has happened to one file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn misreads_of(&self, file: &DiskPath) -> u64 {
+        self.faults.borrow().misread.get(file).copied().unwrap_or(0)
     }
 
     /// The end offset of a file's durable data; 0 if the file does not exist or its name is not

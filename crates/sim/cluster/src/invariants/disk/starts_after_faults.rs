@@ -36,7 +36,10 @@ impl Invariant for StartsAgain {
         let (shadow, member) = (run.shadow, run.member());
         match event {
             ClusterEvent::Started(node) => {
-                check_snapshots(shadow, member, &node.activity.unreadable)
+                let disk = run.cluster.disk(run.step.node);
+                let mut unreadable = node.activity.unreadable.clone();
+                unreadable.retain(|file| !is_misread_snapshot(shadow, disk, file.name()));
+                check_snapshots(shadow, member, &unreadable)
             }
             ClusterEvent::Refused(reason) => {
                 check(shadow, member, reason, run.cluster.disk(run.step.node))
@@ -150,6 +153,12 @@ pub(crate) fn check_snapshots(
     )
 }
 
+/// A start reads twice what seems damaged, and cannot know more after two bad reads.
+fn is_misread_snapshot(shadow: &ShadowCluster, disk: &MemDisk, name: &str) -> bool {
+    let misreads = disk.misreads_of(&directory(FileKind::Snapshot).join(name));
+    shadow.exceptions.allow(Exception::MisreadTakenForDamage, misreads >= 2)
+}
+
 /// A start must repair the log fully, or new records would follow damaged ones.
 pub(crate) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
     let left = match Wal::read(disk, directory(FileKind::Log)) {
@@ -174,7 +183,12 @@ pub(crate) fn check_set_aside(shadow: &ShadowCluster, member: usize, disk: &MemD
     if shadow.members[member].was_damaged {
         return Ok(());
     }
-    let aside = files(disk, &[FileKind::Log, FileKind::Snapshot]).find(is_set_aside);
+    let is_excused = |file: &DiskPath| {
+        let former = file.name().split_inclusive(".snap").next();
+        former.is_some_and(|name| is_misread_snapshot(shadow, disk, name))
+    };
+    let mut all = files(disk, &[FileKind::Log, FileKind::Snapshot]);
+    let aside = all.find(|file| is_set_aside(file) && !is_excused(file));
     ensure(aside.is_none(), NAME, "file-set-aside", &[&member, &aside], || {
         let file = aside.as_ref().expect("one was found");
         format!("n{member} has set {file} aside, though nothing on its disk was damaged")

@@ -130,3 +130,42 @@ fn without_a_solver_it_says_how_to_get_one_and_still_writes_the_queries() {
     let query = folder.path().join("queries/vote-keeps-chose_once.smt2");
     assert_eq!(finish(Command::new("z3").arg(query), "").stdout, "unsat\n");
 }
+
+/// A folder with a copy of the proof as `--out` writes it, with one edit.
+fn edited(old: &str, new: &str) -> Workdir {
+    let workdir = Workdir::new();
+    workdir.run("prove --out .").expect_code(0);
+    let text = workdir.read("raft.proof");
+    assert!(text.contains(old), "{old}");
+    workdir.write("raft.proof", &text.replacen(old, new, 1));
+    workdir
+}
+
+#[test]
+fn a_copy_with_a_typo_gets_its_line_and_is_never_overwritten() {
+    let workdir = edited("fixed zero: Term", "fixed zero: Trem");
+    workdir.run("prove --out .").expect_code(0);
+    let refusal = workdir.run("prove raft.proof").expect_code(2).stderr;
+    assert!(refusal.contains("raft.proof: line 28: there is no sort 'Trem'"), "{refusal}");
+}
+
+#[test]
+fn a_copy_without_a_condition_fails_in_a_small_cluster() {
+    require!(need_programs(&["z3"]));
+    let workdir = edited(" & (joint(L) -> majority(Q, outgoing(L)))", "");
+    let text = workdir.run("prove raft.proof --solver z3").expect_code(1).stdout;
+    assert!(text.contains("n0: term ") && !text.contains("assumes more"), "{text}");
+}
+
+#[test]
+fn axioms_that_no_cluster_meets_prove_nothing() {
+    require!(need_programs(&["z3", "cvc5"]));
+    for (solver, axiom) in [("z3", "shorter(A, A)"), ("cvc5", "N = M"), ("z3", "!majority(Q, V)")] {
+        let workdir = edited("axiom nearness", &format!("axiom bold: {axiom}\naxiom nearness"));
+        let text =
+            workdir.run(&format!("prove raft.proof --solver {solver}")).expect_code(1).stdout;
+        for part in ["axioms have a model does not hold", "axiom bold, on line "] {
+            assert!(text.contains(part), "{axiom}: {text}");
+        }
+    }
+}

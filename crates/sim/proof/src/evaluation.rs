@@ -2,7 +2,7 @@
 
 use crate::formula::{Formula, Operator, Quantifier, Sort, SymbolId, Variable};
 
-/// No symbol of `raft.proof` takes more.
+/// No symbol takes more.
 pub(crate) const MAX_ARGUMENTS: usize = 4;
 
 /// The number of an element among those of its sort. False is 0.

@@ -11,6 +11,7 @@ mod claim;
 mod clock_drift;
 mod counterexample;
 mod counting;
+mod edited;
 mod evaluation;
 mod formula;
 mod mistakes;

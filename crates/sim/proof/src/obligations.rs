@@ -1,22 +1,25 @@
 //! What has to be shown: the invariant holds at the start, the lemmas follow from it, and each step
 //! keeps it. By induction over the steps, all of them then hold in every state that can be reached.
+//!
+//! Anything follows from a contradiction. So the axioms also have to hold in some small cluster.
 
 use crate::claim::Claim;
 use crate::formula::{Formula, Operator};
 use crate::mistakes::Mistake;
+use crate::parser::FIRST_FOREIGN_COPY;
 use crate::small_search::SmallSearch;
 use crate::smt_lib::Query;
 use crate::theory::{Fact, FactKind, ProofStep, Theory};
 use crate::{clock_drift, counting, parser};
 
 pub(crate) const TEXT: &str = include_str!("../raft.proof");
-/// The copies from this one on are made here. No fact or step has as many of its own.
-const FIRST_COPY: u32 = 1_000;
 
 /// The protocol and its proof.
 #[derive(Debug)]
 pub struct Proof {
     pub(crate) theory: Theory,
+    /// What it assumes beyond the shipped text: a statement's first words, and its line.
+    pub assumptions: Vec<String>,
 }
 
 /// One part of the proof.
@@ -34,6 +37,8 @@ enum Subject<'a> {
     Protocol(Claim<'a>),
     /// Something that the text assumes, and that this script proves with numbers.
     Arithmetic(String),
+    /// The axioms have a model: a state that refutes this claim of falsehood.
+    Consistency(Claim<'a>),
 }
 
 impl Proof {
@@ -41,7 +46,8 @@ impl Proof {
     #[must_use]
     pub fn new(mistake: Option<&Mistake>) -> Proof {
         let text = mistake.map_or_else(|| TEXT.to_owned(), |mistake| mistake.plant_in(TEXT));
-        Proof { theory: parser::parse(&text).expect("the tests have read each text") }
+        let theory = parser::parse(&text).expect("the tests have read each text");
+        Proof { theory, assumptions: Vec::new() }
     }
 
     /// The names and meanings of the safety properties that it proves.
@@ -63,6 +69,7 @@ impl Proof {
         let mut obligations = vec![
             arithmetic("majorities_meet", counting::MEANING, counting::script()),
             arithmetic("lease_ends_first", clock_drift::MEANING, clock_drift::SCRIPT.to_owned()),
+            self.of_consistency(),
             self.of_start(),
         ];
         let is_derived = |it: &&Fact| matches!(it.kind, FactKind::Lemma | FactKind::Theorem);
@@ -74,6 +81,18 @@ impl Proof {
             obligations.extend(affected.map(|invariant| self.of_step(step, invariant)));
         }
         obligations
+    }
+
+    fn of_consistency(&self) -> Obligation<'_> {
+        let theory = &self.theory;
+        let given = theory.facts_of(FactKind::Axiom).map(Fact::in_general).collect();
+        let goal = Formula::apply(Operator::False, []);
+        let query = Query { theory, given, updates: Vec::new(), goal };
+        Obligation {
+            name: "axioms have a model".into(),
+            meaning: "the axioms hold in a cluster of three servers, with several terms and logs",
+            subject: Subject::Consistency(Claim { step: None, query }),
+        }
     }
 
     fn of_start(&self) -> Obligation<'_> {
@@ -103,8 +122,9 @@ impl Proof {
         let theory = &self.theory;
         // The invariant's parameters are not those of the step, even if they have the same names.
         let apart = invariant.parameters.iter();
-        let apart = Vec::from_iter(apart.map(|it| (*it, Formula::Variable(it.copied(FIRST_COPY)))));
-        let goal = invariant.claim.substitute(&apart, &mut { FIRST_COPY });
+        let apart =
+            Vec::from_iter(apart.map(|it| (*it, Formula::Variable(it.copied(FIRST_FOREIGN_COPY)))));
+        let goal = invariant.claim.substitute(&apart, &mut { FIRST_FOREIGN_COPY });
         let mut given = automatic(&theory.facts);
         let guards = step.guards.iter().map(|guard| &guard.formula);
         given.extend(guards.chain(&step.hints).chain([&goal]).cloned());
@@ -122,12 +142,19 @@ fn automatic<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Vec<Formula> {
 }
 
 impl Obligation<'_> {
-    /// A script in SMT-LIB 2. The obligation is proved if a solver answers `unsat`.
+    /// Whether a solver proves it by the answer `sat`. For all others it has to answer `unsat`.
+    #[must_use]
+    pub fn needs_a_model(&self) -> bool {
+        matches!(self.subject, Subject::Consistency(_))
+    }
+
+    /// A script in SMT-LIB 2.
     #[must_use]
     pub fn to_smt_lib(&self) -> String {
         let script = match &self.subject {
             Subject::Protocol(claim) => &claim.query.assertions(None),
             Subject::Arithmetic(script) => script,
+            Subject::Consistency(claim) => &SmallSearch::for_axioms(claim).assertions(),
         };
         format!("; {}: {}\n{script}(check-sat)\n", self.name, self.meaning)
     }
@@ -136,7 +163,7 @@ impl Obligation<'_> {
     pub fn small_searches(&self) -> impl Iterator<Item = SmallSearch<'_>> {
         let claim = match &self.subject {
             Subject::Protocol(claim) => Some(claim),
-            Subject::Arithmetic(_) => None,
+            Subject::Arithmetic(_) | Subject::Consistency(_) => None,
         };
         claim.into_iter().flat_map(SmallSearch::all)
     }

@@ -21,6 +21,9 @@ const SIZES: [Sizes; 5] = [
     Sizes { servers: 4, terms: 4, sets: 5, logs: 6 },
 ];
 
+/// The axioms have to allow a cluster of this size.
+const SIZES_OF_AXIOMS: Sizes = SIZES[2];
+
 /// A search among the clusters of one size.
 #[derive(Debug)]
 pub struct SmallSearch<'a> {
@@ -38,23 +41,34 @@ impl<'a> SmallSearch<'a> {
         SIZES.into_iter().flat_map(of_size)
     }
 
+    /// A search for any cluster in which all that is given holds.
+    pub(crate) fn for_axioms(claim: &'a Claim<'a>) -> SmallSearch<'a> {
+        SmallSearch { claim, sizes: SIZES_OF_AXIOMS, allows_damage: true }
+    }
+
+    /// The query, for clusters of this size.
+    pub(crate) fn assertions(&self) -> String {
+        let has_value = self.unknowns().into_iter().map(|(term, sort)| {
+            let cases =
+                (0..self.sizes.of(sort)).map(|it| format!("(= {term} {})", element(sort, it)));
+            application("or", cases)
+        });
+        let limits = self.meanings().into_iter().chain(has_value);
+        let limits = String::from_iter(limits.map(|it| format!("(assert {it})\n")));
+        self.claim.query.assertions(Some(self.sizes)) + &limits
+    }
+
     /// A script in SMT-LIB 2, whose output [`SmallSearch::read`] takes.
     #[must_use]
     pub fn to_smt_lib(&self) -> String {
         let query = &self.claim.query;
-        let mut lines = vec![
-            "(set-option :produce-models true)".to_owned(),
-            query.assertions(Some(self.sizes)),
-        ];
+        let mut lines = vec!["(set-option :produce-models true)".to_owned(), self.assertions()];
         let is_assumed = |it: &&Fact| matches!(it.kind, FactKind::Axiom | FactKind::Invariant);
         let facts = query.theory.facts.iter().filter(is_assumed);
         let facts = facts.map(|fact| query.write(&fact.in_general(), &[], Some(self.sizes)));
-        lines.extend(facts.chain(self.meanings()).map(|it| format!("(assert {it})")));
+        lines.extend(facts.map(|it| format!("(assert {it})")));
         let mut names = Vec::new();
         for (term, sort) in self.unknowns() {
-            let cases =
-                (0..self.sizes.of(sort)).map(|it| format!("(= {term} {})", element(sort, it)));
-            lines.push(format!("(assert {})", application("or", cases)));
             for value in 1..self.sizes.of(sort) {
                 let name = format!("answer{}", names.len());
                 lines.push(format!(
@@ -88,7 +102,7 @@ impl<'a> SmallSearch<'a> {
         let constants = query.constants().into_iter().map(|it| Some((it, next(it.sort())?)));
         let constants = constants.collect::<Option<_>>()?;
         let before = Structure { theory: query.theory, sizes: self.sizes, tables };
-        counterexample::describe(self.claim, &before, constants)
+        before.has_real_logs().then(|| counterexample::describe(self.claim, &before, constants))?
     }
 
     /// Each symbol at all arguments, and then the constants.

@@ -1,7 +1,7 @@
 //! A finite state as tables.
 
 use crate::evaluation::{Bindings, Element, Interpretation, Sizes};
-use crate::formula::SymbolId;
+use crate::formula::{Sort, SymbolId};
 use crate::theory::{Theory, Update};
 
 #[derive(Clone, Debug)]
@@ -30,6 +30,22 @@ impl<'a> Structure<'a> {
 
     pub(crate) fn is(&self, name: &str, arguments: &[Element]) -> bool {
         self.get(name, arguments) == 1
+    }
+
+    /// Whether its logs have lengths that grow from the empty one. An edited proof may lack those axioms.
+    pub(crate) fn has_real_logs(&self) -> bool {
+        let is_shorter = |one, other| self.is("shorter", &[one, other]);
+        let is_prefix = |one, other| self.is("prefix", &[one, other]);
+        let holds = self.sizes.tabulate(&[Sort::Log; 3], |logs| {
+            let [first, second, third] = [logs[0], logs[1], logs[2]];
+            is_prefix(0, first)
+                && !is_shorter(first, first)
+                && (first == second || !is_prefix(first, second) || is_shorter(first, second))
+                && (!is_shorter(first, second)
+                    || !is_shorter(second, third)
+                    || is_shorter(first, third))
+        });
+        !holds.contains(&false)
     }
 
     pub(crate) fn after(&self, updates: &[Update], bindings: &mut Bindings) -> Structure<'a> {

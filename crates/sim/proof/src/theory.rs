@@ -117,6 +117,14 @@ impl Theory {
         }
     }
 
+    /// The name of a symbol in the formula that steps can change.
+    pub(crate) fn state_in(&self, formula: &Formula) -> Option<&str> {
+        let mut symbols = self.symbols.iter().enumerate();
+        let state = symbols
+            .find(|(at, it)| it.kind != SymbolKind::Fixed && formula.mentions(SymbolId(*at)));
+        state.map(|(_, symbol)| &*symbol.name)
+    }
+
     pub(crate) fn facts_of(&self, kind: FactKind) -> impl Iterator<Item = &Fact> {
         self.facts.iter().filter(move |fact| fact.kind == kind)
     }

@@ -57,6 +57,10 @@ fn tokens(line: &str) -> Vec<&str> {
 }
 
 impl<'a> Statement<'a> {
+    pub(crate) fn tokens(&self) -> &[&'a str] {
+        &self.tokens
+    }
+
     pub(crate) fn peek(&self) -> Option<&'a str> {
         self.tokens.get(self.position).copied()
     }
@@ -75,7 +79,23 @@ impl<'a> Statement<'a> {
     }
 
     pub(crate) fn expect(&mut self, token: &str) -> Parsed<()> {
-        if self.skip(token) { Ok(()) } else { Err(format!("'{token}' is missing")) }
+        match self.peek() {
+            _ if self.skip(token) => Ok(()),
+            Some(next) => Err(format!("'{token}' is missing before '{next}'")),
+            None => Err(format!("'{token}' is missing at its end")),
+        }
+    }
+
+    /// Takes the name that a statement declares. It goes into queries and the names of files.
+    pub(crate) fn name(&mut self) -> Parsed<String> {
+        let name = self.take()?;
+        let is_word = name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
+        match is_word && name.starts_with(char::is_alphabetic) {
+            true => Ok(name.to_owned()),
+            false => {
+                Err(format!("'{name}' is no name, which has letters from a to z, digits and '_'"))
+            }
+        }
     }
 
     /// Takes the next token if it is a text in quotes.

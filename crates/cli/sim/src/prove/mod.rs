@@ -11,6 +11,7 @@ mod report;
 mod solver;
 
 use std::collections::BTreeSet;
+use std::io::Read as _;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,8 +20,8 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use clap::Args;
-use quorate_base::Error;
 use quorate_base::counts::plural;
+use quorate_base::{Error, encoding};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{parse_count, parse_duration};
 use quorate_cli_core::output::Output;
@@ -31,19 +32,26 @@ use self::report::Report;
 use self::solver::{Decision, Solver};
 use crate::picture_file;
 
-/// With a mistake, the first tries at an obligation are this short. Most take a tenth of a second.
+/// In a changed proof, the first tries at an obligation are this short. Most take a tenth of a second.
 const FIRST_TRIES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
+/// The shipped proof has 35 kB.
+const MAX_PROOF_BYTES: u64 = 1 << 20;
+const COPY: &str = "raft.proof";
 
 const EXAMPLES: &str = "\
 Examples:
   quorate prove
   quorate prove --mistake joint-only-new
   quorate prove --mistake votes-twice --page failed.html
-  quorate prove --out queries";
+  quorate prove --out queries
+  quorate prove queries/raft.proof";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ProveArgs {
+    /// An edited copy of the proof, to check in place of the shipped one
+    #[arg(conflicts_with = "mistake")]
+    file: Option<PathBuf>,
     /// Plant this mistake in the protocol, to see which obligation it breaks
     #[arg(long, value_name = "NAME", value_parser = mistake_flag::parser())]
     mistake: Option<&'static Mistake>,
@@ -57,6 +65,8 @@ pub struct ProveArgs {
     #[arg(long, short, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
     jobs: Option<NonZeroUsize>,
     /// Write each obligation into this directory as SMT-LIB, and run no solver
+    ///
+    /// Without a file or a mistake, it also gets a copy of the proof, unless it has one.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "solver_timeout", "jobs"])]
     out: Option<PathBuf>,
     /// Write the counterexample, if there is one, as a web page with the cluster before and after
@@ -66,32 +76,33 @@ pub struct ProveArgs {
 }
 
 pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {
-    let proof = Proof::new(args.mistake);
+    let proof = args.file.as_deref().map_or_else(|| Ok(Proof::new(args.mistake)), read)?;
+    let is_changed = args.file.is_some() || args.mistake.is_some();
     let mut obligations = proof.obligations();
     if let Some(dir) = &args.out {
-        write_queries(&obligations, dir)?;
-        let written = plural(obligations.len() as u64, "file");
-        let expected = match args.mistake {
-            Some(_) => "the mistake breaks those to which a solver does not answer 'unsat'",
-            None => "a solver has to answer 'unsat' to each",
-        };
-        output.message(format_args!("wrote {written}; {expected}"));
+        write_queries(&obligations, dir, !is_changed)?;
+        let written = plural(obligations.len() as u64, "obligation");
+        output.message(format_args!(
+            "wrote {written}; a solver has to answer 'sat' to axioms-have-a-model.smt2, and \
+             'unsat' to each other one"
+        ));
         return Ok(Exit::Success);
     }
     let solver = Solver::find(args.solver)?;
     let mut limits = vec![args.solver_timeout];
-    if args.mistake.is_some() {
+    if is_changed {
         put_changed_first(&mut obligations);
         limits.splice(..0, FIRST_TRIES.into_iter().filter(|it| *it < args.solver_timeout));
     }
     let jobs = args.jobs.or(thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN);
     let start = Instant::now();
     let decisions = decide_all(&obligations, jobs, &|it| solver.decide(it, &limits))?;
-    let report = Report::new(solver, args.mistake, &obligations, &decisions, start.elapsed());
+    let report =
+        Report::new(solver, args.mistake, &proof, &obligations, &decisions, start.elapsed());
     if output.is_json() {
         output.json(&report);
     } else {
-        output.data(report.to_text(&proof, output.paint()));
+        output.data(report.to_text(args.file.as_deref(), output.paint()));
     }
     let refuted = obligations.iter().zip(&decisions).find_map(|(it, decision)| match decision {
         Decision::Refuted(example) => Some((it, example.as_ref()?)),
@@ -111,7 +122,19 @@ pub(crate) fn run(args: &ProveArgs, output: &Output) -> Result<Exit, Error> {
     Ok(report.exit())
 }
 
-fn write_queries(obligations: &[Obligation<'_>], dir: &Path) -> Result<(), Error> {
+fn read(file: &Path) -> Result<Proof, Error> {
+    let mut bytes = Vec::new();
+    let read =
+        fs::File::open(file).and_then(|it| it.take(MAX_PROOF_BYTES + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| Error::unreadable(file, &error))? as u64 > MAX_PROOF_BYTES {
+        let what = format!("{} has over 1 MiB, which no proof may have", file.display());
+        return Err(Error::with_remedy(what, "name a copy of raft.proof"));
+    }
+    let text = encoding::decode(&bytes).map_err(|error| Error::unreadable(file, &error))?;
+    Proof::read(&encoding::normalized(&text)).map_err(|error| error.about(file.display()))
+}
+
+fn write_queries(obligations: &[Obligation<'_>], dir: &Path, with_copy: bool) -> Result<(), Error> {
     let failed = |error| {
         Error::with_remedy(
             format!("cannot write {}: {error}", dir.display()),
@@ -119,13 +142,17 @@ fn write_queries(obligations: &[Obligation<'_>], dir: &Path) -> Result<(), Error
         )
     };
     fs::create_dir_all(dir).map_err(failed)?;
+    // One that is there may have been edited.
+    if with_copy && !dir.join(COPY).exists() {
+        fs::write(dir.join(COPY), Proof::TEXT).map_err(failed)?;
+    }
     obligations.iter().try_for_each(|obligation| {
         let file = dir.join(obligation.name.replace(' ', "-") + ".smt2");
         fs::write(file, obligation.to_smt_lib()).map_err(failed)
     })
 }
 
-/// Only an obligation that a mistake has changed can fail.
+/// Only an obligation that differs from the shipped proof's can fail.
 fn put_changed_first(obligations: &mut [Obligation<'_>]) {
     let correct = Proof::new(None);
     let correct = BTreeSet::from_iter(correct.obligations().iter().map(Obligation::to_smt_lib));

@@ -1,5 +1,6 @@
 //! The verdict of `quorate prove`, as text and as JSON.
 
+use std::path::Path;
 use std::time::Duration;
 
 use quorate_base::units::RoundedNanos;
@@ -15,6 +16,10 @@ pub(super) struct Report<'a> {
     solver: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     mistake: Option<&'static str>,
+    #[serde(skip)]
+    proof: &'a Proof,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    assumed: &'a [String],
     outcome: Outcome,
     obligations: usize,
     proved: usize,
@@ -38,6 +43,8 @@ struct Failed<'a> {
     claim: &'a str,
     /// Empty if no small cluster shows it.
     counterexample: Vec<String>,
+    #[serde(skip)]
+    lacks_a_model: bool,
 }
 
 impl<'a> Report<'a> {
@@ -45,6 +52,7 @@ impl<'a> Report<'a> {
     pub(super) fn new(
         solver: Solver,
         mistake: Option<&Mistake>,
+        proof: &'a Proof,
         obligations: &'a [Obligation<'a>],
         decisions: &[Decision],
         took: Duration,
@@ -61,6 +69,7 @@ impl<'a> Report<'a> {
                         obligation: &obligation.name,
                         claim: obligation.meaning,
                         counterexample: example.iter().flat_map(|it| it.lines.clone()).collect(),
+                        lacks_a_model: obligation.needs_a_model(),
                     });
                 }
             }
@@ -73,6 +82,8 @@ impl<'a> Report<'a> {
         Report {
             solver: solver.name(),
             mistake: mistake.map(|mistake| mistake.name),
+            proof,
+            assumed: &proof.assumptions,
             outcome,
             obligations: obligations.len(),
             proved,
@@ -90,14 +101,23 @@ impl<'a> Report<'a> {
         }
     }
 
-    pub(super) fn to_text(&self, proof: &Proof, paint: Paint) -> String {
-        let Report { solver, obligations, proved, .. } = self;
+    pub(super) fn to_text(&self, file: Option<&Path>, paint: Paint) -> String {
+        let Report { solver, obligations, proved, proof, .. } = self;
         let mistake = self.mistake.map(|name| format!(", with the mistake {}", paint.bold(name)));
-        let title = "the store's protocol, for any number of servers, terms, entries and changes";
+        let subject = file.map(|file| format!("the protocol in {}", file.display()));
+        let subject = subject.as_deref().unwrap_or("the store's protocol");
+        let title = format!("{subject}, for any number of servers, terms, entries and changes");
         let mut lines = vec![format!("{title}{}\n", mistake.unwrap_or_default())];
         lines.extend(
             self.undecided.iter().map(|it| format!("  {}  {it}", paint.yellow("undecided"))),
         );
+        if !self.assumed.is_empty() {
+            lines.push(
+                "It assumes more than the shipped proof, and holds only if this is right:".into(),
+            );
+            lines.extend(self.assumed.iter().map(|it| format!("  {}", paint.yellow(it))));
+            lines.push(String::new());
+        }
         let took = RoundedNanos(self.duration_ns);
         let counted =
             format!("{solver} has proved {proved} of {obligations} obligations, in {took}");
@@ -122,7 +142,9 @@ impl Failed<'_> {
     fn to_lines(&self, paint: Paint) -> Vec<String> {
         let mut lines = vec![format!("{} does not hold:", paint.bold_red(self.obligation))];
         lines.push(format!("  expected: {}\n", self.claim));
-        let why = if self.counterexample.is_empty() {
+        let why = if self.lacks_a_model {
+            "the axioms contradict each other or what sets and terms are, so they would prove anything"
+        } else if self.counterexample.is_empty() {
             "the solver has a counterexample, but found no small one"
         } else {
             lines.extend(self.counterexample.iter().cloned());

@@ -60,6 +60,13 @@ impl Solver {
     ) -> Result<Decision, Error> {
         let query = obligation.to_smt_lib();
         let longest = *limits.last().expect("there is a limit");
+        if obligation.needs_a_model() {
+            return Ok(match self.run(&query, longest)?.trim() {
+                "sat" => Decision::Proved,
+                "unsat" => Decision::Refuted(None),
+                _ => Decision::Undecided,
+            });
+        }
         for limit in limits {
             match self.run(&query, *limit)?.trim() {
                 "unsat" => return Ok(Decision::Proved),

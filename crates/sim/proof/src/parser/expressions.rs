@@ -1,6 +1,7 @@
 //! Reads formulas. From the loosest to the tightest: `->` and `<->`, `|`, `&`, comparisons, `!`.
 
-use super::Parser;
+use super::sorts::{self, MAX_DEPTH, require_small, require_sort};
+use super::{Parser, unknown};
 use crate::formula::{Formula, Operator, Quantifier, Sort, Variable};
 use crate::tokens::{Parsed, Statement};
 
@@ -8,15 +9,51 @@ type Rule = fn(&mut Parser, &mut Statement<'_>) -> Parsed<Formula>;
 
 pub(super) fn variable(input: &mut Statement<'_>) -> Parsed<Variable> {
     let name = input.take()?;
-    Variable::named(name).ok_or(format!("'{name}' is no variable"))
+    Variable::named(name)
+        .ok_or(format!("'{name}' is no variable, which is a letter and perhaps a digit"))
+}
+
+/// The parameters in parentheses, if there are any.
+pub(super) fn parameters(input: &mut Statement<'_>) -> Parsed<Vec<Variable>> {
+    distinct(input.list(variable)?)
+}
+
+pub(super) fn distinct(variables: Vec<Variable>) -> Parsed<Vec<Variable>> {
+    match (1..variables.len()).find(|at| variables[..*at].contains(&variables[*at])) {
+        Some(at) => Err(format!("{} is named twice", variables[at])),
+        None => Ok(variables),
+    }
 }
 
 impl Parser {
+    /// Reads a whole formula or term of a statement.
+    pub(super) fn of_sort(&mut self, sort: Sort, input: &mut Statement<'_>) -> Parsed<Formula> {
+        let formula = self.expression(input)?;
+        require_small(&formula, &[])?;
+        require_sort(&self.theory, &formula, sort)?;
+        Ok(formula)
+    }
+
     pub(super) fn expression(&mut self, input: &mut Statement<'_>) -> Parsed<Formula> {
+        self.nested(Self::implication, input)
+    }
+
+    fn nested(&mut self, rule: Rule, input: &mut Statement<'_>) -> Parsed<Formula> {
+        self.depth += 1;
+        if self.depth > MAX_DEPTH {
+            return Err(format!("the formula has over {MAX_DEPTH} levels"));
+        }
+        let formula = rule(self, input);
+        self.depth -= 1;
+        formula
+    }
+
+    fn implication(&mut self, input: &mut Statement<'_>) -> Parsed<Formula> {
         let conjunction: Rule = |it, input| it.chain("&", Operator::And, Self::comparison, input);
         let left = self.chain("|", Operator::Or, conjunction, input)?;
         for (sign, operator) in [("->", Operator::Implies), ("<->", Operator::Equal)] {
             if input.skip(sign) {
+                require_sort(&self.theory, &left, Sort::Bool)?;
                 return Ok(Formula::apply(operator, [left, self.expression(input)?]));
             }
         }
@@ -56,6 +93,7 @@ impl Parser {
             "in" => self.call("member", sides.into())?,
             "<=" => self.call(order, sides.into())?,
             _ => {
+                sides.iter().try_for_each(|side| require_small(side, &[]))?;
                 let parts = [self.compare("<=", sides.clone())?, self.compare("!=", sides)?];
                 Formula::apply(Operator::And, parts)
             }
@@ -66,7 +104,7 @@ impl Parser {
         Ok(match input.take()? {
             "true" => Formula::apply(Operator::True, []),
             "false" => Formula::apply(Operator::False, []),
-            "!" => Formula::apply(Operator::Not, [self.atom(input)?]),
+            "!" => Formula::apply(Operator::Not, [self.nested(Self::atom, input)?]),
             "(" => {
                 let inner = self.expression(input)?;
                 input.expect(")")?;
@@ -93,19 +131,20 @@ impl Parser {
 
     fn quantified(&mut self, quantifier: Quantifier, input: &mut Statement<'_>) -> Parsed<Formula> {
         let mut bound = Vec::new();
-        while !input.skip(".") {
+        while bound.is_empty() || !input.skip(".") {
             bound.push(variable(input)?);
         }
-        Ok(Formula::Quantified(quantifier, bound, Box::new(self.expression(input)?)))
+        Ok(Formula::Quantified(quantifier, distinct(bound)?, Box::new(self.expression(input)?)))
     }
 
     /// Applies a symbol, or expands a definition.
     pub(super) fn call(&mut self, name: &str, arguments: Vec<Formula>) -> Parsed<Formula> {
         if let Some((parameters, body)) = self.definitions.get(name) {
+            require_small(body, &arguments)?;
             let values = self.bind(name, parameters, arguments)?;
             return Ok(body.substitute(&values, &mut self.copies));
         }
-        let symbol = self.theory.find(name).ok_or(format!("there is no symbol '{name}'"))?;
+        let symbol = self.theory.find(name).ok_or_else(|| unknown("symbol", name, self.names()))?;
         self.require_sorts(name, &self.theory.symbol(symbol).takes, &arguments)?;
         Ok(Formula::Apply(Operator::Symbol(symbol), arguments))
     }
@@ -124,9 +163,12 @@ impl Parser {
     fn require_sorts(&self, name: &str, sorts: &[Sort], arguments: &[Formula]) -> Parsed<()> {
         let given = Vec::from_iter(arguments.iter().map(|it| self.theory.sort_of(it)));
         if given == sorts {
-            Ok(())
-        } else {
-            Err(format!("'{name}' takes {sorts:?}, not {given:?}"))
+            return Ok(());
         }
+        let list = |sorts: &[Sort]| match sorts {
+            [] => "nothing".to_owned(),
+            _ => Vec::from_iter(sorts.iter().copied().map(sorts::name)).join(" and "),
+        };
+        Err(format!("'{name}' takes {}, not {}", list(sorts), list(&given)))
     }
 }

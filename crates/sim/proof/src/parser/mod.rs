@@ -4,13 +4,38 @@
 //! witness a new name, and forms the hypothesis of an induction.
 
 mod expressions;
+mod sorts;
 
 use std::collections::BTreeMap;
 
-use self::expressions::variable;
+use quorate_base::spelling::closest;
+
+use self::expressions::{distinct, parameters, variable};
+use self::sorts::{require_small, require_sort};
+use crate::evaluation::MAX_ARGUMENTS;
 use crate::formula::{Formula, Operator, Quantifier, Sort, Variable, free_variables_of};
 use crate::theory::{Fact, FactKind, Guard, ProofStep, Symbol, SymbolKind, Theory, Update};
 use crate::tokens::{Parsed, Statement, statements};
+
+/// The copies of variables from this one on are made for obligations, and must capture none of the text's.
+pub(crate) const FIRST_FOREIGN_COPY: u32 = 1_000;
+/// Each obligation repeats the facts, and there is one for each step and invariant.
+const MAX_STATEMENTS: usize = 5_000;
+const KEYWORDS: [&str; 13] = [
+    "fixed",
+    "state",
+    "ghost",
+    "define",
+    "axiom",
+    "invariant",
+    "lemma",
+    "theorem",
+    "using",
+    "induct",
+    "take",
+    "step",
+    "require",
+];
 
 #[derive(Default)]
 struct Parser {
@@ -19,13 +44,21 @@ struct Parser {
     /// The last number that a copy of a variable has got. It begins anew with each fact and step, so
     /// that a change of one leaves the queries about the others as they are.
     copies: u32,
+    /// How many formulas are open around the present token.
+    depth: usize,
 }
 
 pub(crate) fn parse(text: &str) -> Parsed<Theory> {
     let mut parser = Parser::default();
-    for mut statement in statements(text) {
+    for (mut statement, count) in statements(text).into_iter().zip(1..) {
         let read = parser.statement(&mut statement).and_then(|()| match statement.peek() {
             Some(token) => Err(format!("'{token}' is unexpected")),
+            None if count > MAX_STATEMENTS => {
+                Err(format!("a proof has at most {MAX_STATEMENTS} statements"))
+            }
+            None if parser.copies >= FIRST_FOREIGN_COPY => {
+                Err(format!("a fact or a step binds fewer than {FIRST_FOREIGN_COPY} variables"))
+            }
             None => Ok(()),
         });
         read.map_err(|problem| format!("line {}: {problem}", statement.line))?;
@@ -57,26 +90,33 @@ impl Parser {
         let sort = |input: &mut Statement<'_>| {
             let name = input.take()?;
             let sort = Sort::DECLARED.into_iter().find(|sort| format!("{sort:?}") == name);
-            sort.ok_or(format!("there is no sort '{name}'"))
+            sort.ok_or(format!("there is no sort '{name}', only Server, Term, Set and Log"))
         };
-        let name = input.take()?.to_owned();
+        let name = new_name(input, self.names())?;
         let takes = input.list(sort)?;
+        if takes.len() > MAX_ARGUMENTS {
+            return Err(format!("a symbol takes at most {MAX_ARGUMENTS} arguments"));
+        }
         let gives = if input.skip(":") { sort(input)? } else { Sort::Bool };
         let meaning = input.quoted();
         let mut initial = None;
         if kind != SymbolKind::Fixed {
             input.expect("=")?;
-            initial = Some(self.expression(input)?);
+            let value = self.of_sort(gives, input)?;
+            require_declared(&value, &[])?;
+            initial = Some(value);
         }
         self.theory.symbols.push(Symbol { name, kind, takes, gives, meaning, initial });
         Ok(())
     }
 
     fn definition(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
-        let name = input.take()?.to_owned();
-        let parameters = input.list(variable)?;
+        let name = new_name(input, self.names())?;
+        let parameters = parameters(input)?;
         input.expect("=")?;
         let body = self.expression(input)?;
+        require_small(&body, &[])?;
+        require_sort(&self.theory, &body, self.theory.sort_of(&body))?;
         require_declared(&body, &parameters)?;
         self.definitions.insert(name, (parameters, body));
         Ok(())
@@ -87,12 +127,18 @@ impl Parser {
             return Err("facts come before steps".into());
         }
         self.copies = 0;
-        let name = input.take()?.to_owned();
-        let parameters = input.list(variable)?;
+        let name = new_name(input, self.theory.facts.iter().map(|it| &*it.name))?;
+        let parameters = parameters(input)?;
         let meaning = input.quoted().unwrap_or_default();
         input.expect(":")?;
-        let claim = self.expression(input)?.closed();
+        let claim = self.of_sort(Sort::Bool, input)?.closed();
         require_declared(&claim, &parameters)?;
+        // It would rule states out that the steps reach.
+        if let Some(state) = self.theory.state_in(&claim).filter(|_| kind == FactKind::Axiom) {
+            return Err(format!(
+                "an axiom cannot speak of '{state}', which changes; make it an invariant"
+            ));
+        }
         let (uses, hints) = Default::default();
         self.theory.facts.push(Fact { name, kind, meaning, parameters, claim, uses, hints });
         Ok(())
@@ -106,7 +152,7 @@ impl Parser {
             let is_named = |it: &Fact| it.name == name || it.name.starts_with(&group);
             let named = Vec::from_iter((0..earlier.len()).filter(|at| is_named(&earlier[*at])));
             if named.is_empty() {
-                return Err(format!("no earlier fact is named '{name}'"));
+                return Err(unknown("earlier fact", name, earlier.iter().map(|it| &*it.name)));
             }
             fact.uses.extend(named);
         }
@@ -129,6 +175,7 @@ impl Parser {
         };
         let claim = claim.substitute(&[(parameter, Formula::Variable(lesser))], &mut self.copies);
         let hypothesis = Formula::apply(Operator::Implies, [is_lesser, claim]);
+        require_sort(&self.theory, &hypothesis, Sort::Bool)?;
         self.present_scope()?.1.push(Formula::for_all(vec![lesser], hypothesis));
         Ok(())
     }
@@ -150,10 +197,14 @@ impl Parser {
             used.push(*witness);
         }
         let earlier = self.theory.facts.len() - usize::from(self.theory.steps.is_empty());
-        let fact = self.theory.facts[..earlier].iter().find(|fact| fact.name == name);
-        let fact = fact.ok_or(format!("no earlier fact is named '{name}'"))?;
+        let earlier = &self.theory.facts[..earlier];
+        let fact = earlier.iter().find(|fact| fact.name == name);
+        let names = earlier.iter().map(|it| &*it.name);
+        let fact = fact.ok_or_else(|| unknown("earlier fact", name, names))?;
+        require_small(&fact.claim, &arguments)?;
         let values = self.bind(name, &fact.parameters, arguments)?;
         let mut instance = fact.claim.substitute(&values, &mut self.copies);
+        require_sort(&self.theory, &instance, Sort::Bool)?;
         if !witnesses.is_empty() {
             self.name_witnesses(&mut instance, &witnesses)?;
         }
@@ -189,8 +240,8 @@ impl Parser {
 
     fn step(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
         self.copies = 0;
-        let name = input.take()?.to_owned();
-        let parameters = input.list(variable)?;
+        let name = new_name(input, self.theory.steps.iter().map(|it| &*it.name))?;
+        let parameters = parameters(input)?;
         let meaning = input.quoted().unwrap_or_default();
         let (guards, updates, hints) = Default::default();
         self.theory.steps.push(ProofStep { name, meaning, parameters, guards, updates, hints });
@@ -198,7 +249,7 @@ impl Parser {
     }
 
     fn guard(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
-        let formula = self.expression(input)?;
+        let formula = self.of_sort(Sort::Bool, input)?;
         let step = self.theory.steps.last_mut().ok_or("no step comes before")?;
         require_declared(&formula, &step.parameters)?;
         step.guards.push(Guard { formula, line: input.line });
@@ -210,17 +261,21 @@ impl Parser {
     fn update(&mut self, name: &str, input: &mut Statement<'_>) -> Parsed<()> {
         let symbol = self.theory.find(name);
         let symbol = symbol.filter(|id| self.theory.symbol(*id).kind != SymbolKind::Fixed);
-        let symbol = symbol.ok_or(format!("'{name}' is neither a keyword nor state"))?;
+        let states = self.theory.symbols.iter().filter(|it| it.kind != SymbolKind::Fixed);
+        let names = states.map(|it| &*it.name).chain(KEYWORDS);
+        let symbol = symbol.ok_or_else(|| unknown("keyword or state", name, names))?;
         let places = input.list(|input| self.expression(input))?;
-        self.call(name, places.clone())?;
+        let (target, gives) = (self.call(name, places.clone())?, self.theory.symbol(symbol).gives);
+        require_sort(&self.theory, &target, gives)?;
         input.expect(":=")?;
-        let value = self.expression(input)?;
-        let condition = input.skip("when").then(|| self.expression(input)).transpose()?;
+        let value = self.of_sort(gives, input)?;
+        let condition = input.skip("when").then(|| self.of_sort(Sort::Bool, input)).transpose()?;
         let name_place = |place| match place {
             Formula::Variable(capital) if capital.is_capital() => (capital, None),
             _ => (self.copy_of(self.theory.sort_of(&place)), Some(place)),
         };
         let (arguments, places) = places.into_iter().map(name_place).unzip();
+        let arguments = distinct(arguments)?;
         let update = Update { symbol, arguments, places, value, condition };
         let step = self.theory.steps.last_mut().ok_or("no step comes before")?;
         if step.updates.iter().any(|update| update.symbol == symbol) {
@@ -232,10 +287,29 @@ impl Parser {
         Ok(())
     }
 
+    /// The names of all symbols and definitions so far.
+    fn names(&self) -> impl Iterator<Item = &str> {
+        let symbols = self.theory.symbols.iter().map(|symbol| &symbol.name);
+        symbols.chain(self.definitions.keys()).map(String::as_str)
+    }
+
     fn copy_of(&mut self, sort: Sort) -> Variable {
         self.copies += 1;
         Variable::of_sort(sort, self.copies)
     }
+}
+
+fn new_name<'a>(
+    input: &mut Statement<'_>,
+    mut taken: impl Iterator<Item = &'a str>,
+) -> Parsed<String> {
+    let name = input.name()?;
+    if taken.any(|it| it == name) { Err(format!("'{name}' is declared twice")) } else { Ok(name) }
+}
+
+fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> String {
+    let hint = closest(name, known).map(|meant| format!(", but there is '{meant}'"));
+    format!("there is no {what} '{name}'{}", hint.unwrap_or_default())
 }
 
 fn require_declared(formula: &Formula, declared: &[Variable]) -> Parsed<()> {
@@ -254,17 +328,41 @@ mod tests {
         let start =
             "fixed p(Log, Log)\naxiom some(a): exists B. p(a, B)\nlemma all(a): p(a, a)\n  ";
         for (statement, problem) in [
-            ("take from all(a)", "no earlier fact is named 'all'"),
-            ("using all", "no earlier fact is named 'all'"),
+            ("take from all(a)", "there is no earlier fact 'all'"),
+            ("using all", "there is no earlier fact 'all'"),
             ("take a from some(c)", "the witness a needs a new, small name"),
             ("take b from some(b)", "the witness b needs a new, small name"),
             ("take b from some(A)", "one witness cannot serve for all values of a capital"),
-            ("take n from some(a)", "'exists' takes [Log], not [Server]"),
+            ("take n from some(a)", "'exists' takes a Log, not a Server"),
             ("induct b", "induct is a fact's first hint, on a parameter"),
-            ("p(a, a) := true", "'p' is neither a keyword nor state"),
+            ("p(a, a) := true", "there is no keyword or state 'p'"),
+            ("lemma all: p(A, A)", "'all' is declared twice"),
         ] {
             let found = parse(&format!("{start}{statement}")).expect_err(statement);
             assert_eq!(found, format!("line 4: {problem}"));
+        }
+    }
+
+    #[test]
+    fn a_formula_that_no_solver_could_read_is_refused() {
+        let start = "fixed last(Log): Term\nstate led(Term) = false\ndefine two(A) = if A = A then A else A\n";
+        let large = format!("axiom a: {}A{} = A", "two(".repeat(9), ")".repeat(9));
+        for (statement, problem) in [
+            ("axiom a: last(A)", "a Term stands where a truth value is needed"),
+            ("axiom a: last(A) = A", "a Log stands where a Term is needed"),
+            ("axiom a: last(if A then A else A) = T", "a Log stands where a truth value"),
+            ("axiom a: A <-> B", "a Log stands where a truth value is needed"),
+            ("axiom a: forall . true", "'.' is no variable"),
+            ("axiom a(b, b): true", "b is named twice"),
+            ("axiom a: lats(A) = T", "there is no symbol 'lats', but there is 'last'"),
+            ("axiom a: !led(T)", "an axiom cannot speak of 'led'"),
+            ("state term: Term = false", "a truth value stands where a Term is needed"),
+            ("fixed (", "'(' is no name"),
+            (&format!("axiom a: {}true", "!".repeat(100_000)), "over 100 levels"),
+            (&large, "over 10000 parts"),
+        ] {
+            let found = parse(&format!("{start}{statement}")).expect_err(problem);
+            assert!(found.starts_with("line 4: ") && found.contains(problem), "{found}");
         }
     }
 

@@ -341,6 +341,7 @@ const MODELS: &[ModelInfo] = &[
             (Parameter::Crashes, bounds(0, 0, 3)),
             (Parameter::Snapshots, bounds(0, 0, 3)),
         ],
+        searches: &[(&[], Extent::Whole)],
         ..CORE_ROUNDS
     },
     ModelInfo {
@@ -362,6 +363,7 @@ const MODELS: &[ModelInfo] = &[
         searches: &[
             (&[], Extent::Whole),
             (&[(Parameter::Elections, 1), (Parameter::Snapshots, 1)], Extent::Whole),
+            (ONE_WRITE, Extent::Whole),
         ],
         ..CORE_ROUNDS
     },
@@ -414,6 +416,7 @@ const MODELS: &[ModelInfo] = &[
 const CORE_LIVENESS: ModelInfo = ModelInfo {
     checks: Checks::Liveness,
     sizes: CORE_CHANGES,
+    searches: &[(&[], Extent::Whole), (ONE_WRITE, Extent::Whole)],
     runner: &Searched(Liveness::of),
     ..ATOMIC
 };
@@ -441,8 +444,16 @@ const MESSAGES: ModelInfo = ModelInfo {
 };
 
 /// The common parts of the shipped core's models in rounds.
-const CORE_ROUNDS: ModelInfo =
-    ModelInfo { sizes: CORE_CHANGES, runner: &Searched(Rounds::of), ..ATOMIC };
+const CORE_ROUNDS: ModelInfo = ModelInfo {
+    sizes: CORE_CHANGES,
+    searches: &[(&[], Extent::Whole), (ONE_WRITE, Extent::Whole)],
+    runner: &Searched(Rounds::of),
+    ..ATOMIC
+};
+
+/// Without a client's entry, a search would never run the code that commits one. With two elections as
+/// well, it would take too long for a default.
+const ONE_WRITE: &[(Parameter, u8)] = &[(Parameter::Elections, 1), (Parameter::Entries, 1)];
 
 /// The common parts of the shipped core's models with messages. Two elections already have
 /// too many states, and an acknowledgement of an older term takes four to do harm.

@@ -61,6 +61,15 @@ fn the_first_default_search_has_several_elections() {
 }
 
 #[test]
+fn each_model_with_a_log_commits_a_clients_entry_by_default() {
+    for model in models() {
+        let searches = model.default_searches();
+        let mut entries = searches.iter().map(|search| search.sizes.get(&Parameter::Entries));
+        assert!(entries.any(|count| count != Some(&0)), "{}", model.name);
+    }
+}
+
+#[test]
 fn a_walk_has_a_size_that_includes_all_default_ones() {
     let options = RunOptions { walk: Some(1), state_limit: Some(1), ..RunOptions::default() };
     let report = run("joint", &options).expect("within the bounds");

@@ -493,3 +493,18 @@ fn an_inferred_initial_value_is_reported_and_can_be_overridden() {
     ];
     assert_snapshot!(transcript(runs));
 }
+
+#[test]
+fn the_page_has_the_first_invalid_history_or_else_the_last() {
+    let folder = Workdir::new();
+    for (name, read) in [("good", 1), ("bad", 2), ("fine", 1)] {
+        folder.write(&format!("{name}.jsonl"), &write_then_read(read));
+    }
+    for (second, code, drawn) in [("bad", 1, "bad.jsonl"), ("good", 0, "fine.jsonl")] {
+        let command =
+            format!("check good.jsonl {second}.jsonl fine.jsonl --page p.html --format json");
+        let mut lines = folder.run(&command).expect_code(code).json_lines();
+        lines.retain(|line| line.get("page").is_some());
+        assert_eq!(lines, [json!({ "file": drawn, "page": "p.html" })]);
+    }
+}

@@ -63,7 +63,7 @@ pub struct CheckArgs {
     /// have taken effect.
     #[arg(long)]
     pub(crate) minimize: bool,
-    /// Draw the first invalid history as a page, as 'quorate view' does
+    /// Draw the first invalid history, or else the last, as a page, as 'quorate view' does
     #[arg(long, value_name = "FILE")]
     pub(crate) page: Option<PathBuf>,
     /// Write a proof of each verdict, for 'quorate verify'
@@ -115,6 +115,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
             break;
         }
         progress.update(index as u64, name_of(file));
+        let is_last = index + 1 == args.files.len();
         let start = Instant::now();
         let clock = || start.elapsed();
         let judge = args.judge(&clock, output).interrupt(interrupt.flag());
@@ -128,7 +129,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
             Ok(judgement) => {
                 report(file, judgement, clock().into(), output);
                 if let Some(page) = &args.page
-                    && matches!(judgement.verdict(), Verdict::Invalid(_))
+                    && (matches!(judgement.verdict(), Verdict::Invalid(_)) || is_last)
                     && !std::mem::replace(&mut is_drawn, true)
                 {
                     drawn = render_history::draw(file, args.input_format, judgement, page, output);
@@ -150,7 +151,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
             }
         });
         tally.add(&judged);
-        if index + 1 == args.files.len() {
+        if is_last {
             // The process ends now, which frees a large history much faster than dropping it.
             std::mem::forget(judged);
         }

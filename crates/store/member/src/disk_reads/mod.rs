@@ -119,6 +119,12 @@ impl DiskReads {
         self.with(|all| all.batches.get(&reader).filter(|it| it.is_awaited).map(|it| it.asked_at))?
     }
 
+    /// Whether a reader has waited so long for its batch.
+    pub(crate) fn has_waited(&self, reader: Reader, duration_ns: u64) -> bool {
+        let is_over = |since| self.with(|all| all.now - since >= duration_ns);
+        self.awaited_since(reader).and_then(is_over).unwrap_or(false)
+    }
+
     /// When the oldest batch that is not done was asked for.
     pub(crate) fn oldest_since(&self) -> Option<u64> {
         self.with(|all| all.batches.values().map(|batch| batch.asked_at).min())?

@@ -317,9 +317,13 @@ impl WatchStreams {
         let has_lacked = core.disk_reads.finish(attempt);
         if has_lacked && !self.watches.is_blocked_at(position) {
             core.disk_reads.abandon(reader);
-        } else if !has_lacked && are_others_reading {
+        } else if are_others_reading && !core.disk_reads.is_waiting(reader) {
             // The end of this attempt has dropped their reads, so they have to ask again.
             self.watches.retry_at(position);
+        }
+        if core.disk_reads.has_waited(reader, core.config.election_timeout_ns) {
+            // The read may hang, and other watches of these streams may need none.
+            self.watches.release_credit_at(position);
         }
         damage
     }

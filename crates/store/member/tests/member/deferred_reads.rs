@@ -416,3 +416,30 @@ fn a_watch_whose_reads_are_slower_than_another_of_its_stream_gets_its_share_of_t
     let (with_previous, without) = events.iter().partition::<Vec<_>, _>(|it| it.is_some());
     assert!(with_previous.len() == KEYS && without.len() < KEYS, "{}", without.len());
 }
+
+#[test]
+fn a_watch_whose_read_hangs_passes_its_credit_on() {
+    let mut group = scattered();
+    let ask = |group: &mut Group, request| {
+        group.input(0, Input::Watch { stream: StreamId(1), request });
+    };
+    for (key, start) in [("a/000", Some(Revision(1))), ("new", None)] {
+        let watch = WatchRequest { key: key.into(), start, ..WatchRequest::default() };
+        ask(&mut group, StreamRequest::Create(watch));
+    }
+    finish_reads(&mut group, Vec::new());
+    // The first watch has waited for this credit, and reads its event again.
+    ask(&mut group, StreamRequest::Room(1_000));
+    assert!(!take_reads(&mut group).is_empty());
+    group.write([put("new", "x".repeat(2_000).leak())]);
+    for expected in [0, 1] {
+        for timer in [Timer::Upkeep].into_iter().chain([Timer::Watches; 16]) {
+            group.members[0].handle(group.now, Input::Timer(timer), &group.disks[0]);
+            let mut others = take_reads(&mut group);
+            others.retain(|it| matches!(it.reader, Reader::Watches(at) if at.0 > KEYS as i64));
+            others.into_iter().for_each(|batch| group.read(0, batch));
+        }
+        assert_eq!(events(&group).len(), expected);
+        group.now.0 += SECOND;
+    }
+}

@@ -156,10 +156,9 @@ impl Cohorts {
         concerned.for_each(|cohort| cohort.bookmark = None);
     }
 
-    /// The watchers of the cohorts that were blocked since the id `known`.
-    fn watchers_since(&self, known: CohortId) -> Vec<WatcherId> {
-        let newer = self.blocked.range(CohortId(known.0 + 1)..);
-        newer.flat_map(|id| self.by_id[id].index.ids()).collect()
+    fn blocked_watchers(&self, is_meant: impl Fn(CohortId, Revision) -> bool) -> Vec<WatcherId> {
+        let meant = self.blocked.iter().filter(|id| is_meant(**id, self.position(**id)));
+        meant.flat_map(|id| self.by_id[id].index.ids()).collect()
     }
 
     /// Lets the cohorts that were blocked at `position` since the id `known` repeat only one turn.
@@ -223,6 +222,13 @@ impl Watches {
         damage
     }
 
+    /// Passes on the reservations of credit that the watchers hold which are blocked at this position.
+    #[doc(hidden)]
+    pub fn release_credit_at(&mut self, position: Revision) {
+        let watchers = self.cohorts.blocked_watchers(|_, at| at == position);
+        watchers.into_iter().for_each(|id| self.release_credit(id));
+    }
+
     /// Whether a cohort is blocked at this position.
     #[doc(hidden)]
     #[must_use]
@@ -279,7 +285,8 @@ impl Watches {
         self.cohorts.set_bookmarks(known, begin, bookmark);
         // A repair may take long. A read does not, and others would use up the credit during each.
         if !damage.iter().all(Damage::is_not_ready) {
-            self.cohorts.watchers_since(known).into_iter().for_each(|id| self.release_credit(id));
+            let watchers = self.cohorts.blocked_watchers(|id, _| id > known);
+            watchers.into_iter().for_each(|id| self.release_credit(id));
         }
         damage
     }

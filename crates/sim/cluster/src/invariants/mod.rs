@@ -122,7 +122,7 @@ invariants! { |schedule, members|
     quorum_has_committed => quorum_has_committed::QuorumLog;
     no_disjoint_quorums => no_disjoint_quorums::NoDisjointQuorums;
     rot_repaired => rot_repaired::RotRepaired::new(members);
-    starts_after_faults, starts_as_previewed => starts_after_faults::StartsAgain;
+    starts_after_faults, starts_as_previewed => starts_after_faults::StartsAgain::default();
     damage_has_cause => damage_has_cause::DamageHasCause;
     stores_agree, restart_preserves_state, scrubber_finds_rot, sole_member_repairs, corruption_alarm
         => stores_agree::StoresAgree::default();

@@ -27,7 +27,10 @@ pub(super) fn explains(world: &World<Cluster>) -> bool {
             || system.absent.contains(&node)
             || system.stopped.contains(&node)
     };
-    system.shadow().has_damaged_a_quorum()
+    // The phases after the recovery change members in ways that the shadow does not follow.
+    let is_followed = system.forgetting.is_none() && system.altered.is_none();
+    is_followed
+        && system.shadow().has_damaged_a_quorum()
         && system.shadow().members.iter().all(|member| is_accounted_for(member.node))
         && !running(world).any(|(node, member)| {
             may_be_elected(world, node) && !has_lost_a_record(world, node, member)

@@ -61,8 +61,7 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         HaltReason::Unrepairable(_) => {
             // A snapshot that damage has kept from loading stays lost, even if its files are repaired.
             let replica = &shadow.members[member];
-            let is_unloaded =
-                replica.had_damaged_store && replica.state.applied < replica.state.snapshot;
+            let is_unloaded = replica.endangered_snapshot > Some(replica.state.applied);
             shadow.exceptions.allow(Exception::StopsForDamage, is_in_store || is_unloaded)
         }
         _ => false,

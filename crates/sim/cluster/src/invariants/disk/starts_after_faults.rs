@@ -4,9 +4,11 @@
 //! knows no peer. It sets no intact file aside after a bad read, and a start leaves nothing in the
 //! log to repair.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use quorate_engine::FileKind;
 use quorate_oracle::consensus::slot_at;
-use quorate_oracle::disk_layout::{directory, is_set_aside, log_segments, witness_file};
+use quorate_oracle::disk_layout::{directory, is_set_aside, witness_file};
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::Wal;
@@ -16,12 +18,48 @@ use crate::invariants::shadow_logs::ShadowCluster;
 use crate::invariants::{
     Breach, Checked, ClusterEvent, Context, Invariant, MemberStep, ensure, files,
 };
+use crate::schedule::Release;
 
 pub(crate) const NAME: &str = "StartsAgain";
 pub(crate) const STATEMENT: &str = "a member starts from whatever crashes, losses of power and \
     failed operations leave on its disk; it refuses damage only if it knows no peer";
 
-pub(crate) struct StartsAgain;
+#[derive(Default)]
+pub(crate) struct StartsAgain {
+    /// How often each member's snapshots had been misread when it last stopped.
+    earlier_misreads: BTreeMap<(usize, DiskPath), u64>,
+    /// The snapshots that a member has had to give up for bad reads.
+    misread: BTreeSet<(usize, DiskPath)>,
+}
+
+impl StartsAgain {
+    /// A start reads twice what seems damaged, and cannot know more after two bad reads.
+    fn excuses(&mut self, run: &Context<'_>, file: &DiskPath) -> bool {
+        let key = (run.member(), file.clone());
+        let earlier = self.earlier_misreads.get(&key).copied().unwrap_or(0);
+        let is_misread = run.cluster.disk(run.step.node).misreads_of(file) >= earlier + 2;
+        self.misread.extend(is_misread.then_some(key));
+        run.shadow.exceptions.allow(Exception::MisreadTakenForDamage, is_misread)
+    }
+
+    /// Checks at the end of a run that a member has set files aside as damaged only for a fault.
+    fn check_set_aside(&self, shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> Checked {
+        if shadow.members[member].was_damaged {
+            return Ok(());
+        }
+        let was_misread = |aside: &DiskPath| {
+            self.misread
+                .iter()
+                .any(|(of, file)| *of == member && aside.name().starts_with(file.name()))
+        };
+        let mut all = files(disk, &[FileKind::Log, FileKind::Snapshot]);
+        let aside = all.find(|file| is_set_aside(file) && !was_misread(file));
+        ensure(aside.is_none(), NAME, "file-set-aside", &[&member, &aside], || {
+            let file = aside.as_ref().expect("one was found");
+            format!("n{member} has set {file} aside, though nothing on its disk was damaged")
+        })
+    }
+}
 
 impl Invariant for StartsAgain {
     #[inline]
@@ -36,19 +74,33 @@ impl Invariant for StartsAgain {
         let (shadow, member) = (run.shadow, run.member());
         match event {
             ClusterEvent::Started(node) => {
-                let disk = run.cluster.disk(run.step.node);
                 let mut unreadable = node.activity.unreadable.clone();
-                unreadable.retain(|file| !is_misread_snapshot(shadow, disk, file.name()));
+                unreadable.retain(|file| !self.excuses(run, file));
                 check_snapshots(shadow, member, &unreadable)
             }
+            ClusterEvent::Stopped => {
+                let disk = run.cluster.disk(run.step.node);
+                let count = |file: DiskPath| ((member, file.clone()), disk.misreads_of(&file));
+                self.earlier_misreads.extend(files(disk, &[FileKind::Snapshot]).map(count));
+                Ok(())
+            }
+            ClusterEvent::Refused(_) if is_damaged_without_witness(run) => Ok(()),
             ClusterEvent::Refused(reason) => {
                 check(shadow, member, reason, run.cluster.disk(run.step.node))
             }
             ClusterEvent::End => (run.cluster.members())
-                .try_for_each(|(node, _, disk)| check_set_aside(shadow, node.index(), disk)),
+                .try_for_each(|(node, _, disk)| self.check_set_aside(shadow, node.index(), disk)),
             _ => Ok(()),
         }
     }
+}
+
+fn is_damaged_without_witness(run: &Context<'_>) -> bool {
+    let (node, replica) = (run.step.node, &run.shadow.members[run.member()]);
+    let applies = replica.damage.is_some_and(|damage| damage.in_log)
+        && run.schedule.upgrades.iter().any(|it| (it.node, it.from) == (node, Release::V0_6))
+        && run.cluster.disk(node).len(&witness_file()).is_err();
+    run.shadow.exceptions.allow(Exception::RefusesWithoutWitness, applies)
 }
 
 /// Judges a member's refusal to start.
@@ -64,11 +116,9 @@ pub(crate) fn check(
         format!("n{member} does not start, though {why}\n  {reason}")
     };
     if damage.in_log {
-        let lacks_witness = !log_segments(disk).is_empty() && disk.len(&witness_file()).is_err();
         let may_refuse = !has_permanent_peer(shadow, member);
         return ensure(
-            shadow.exceptions.allow(Exception::RefusesAsSoleMember, may_refuse)
-                || shadow.exceptions.allow(Exception::RefusesWithoutWitness, lacks_witness),
+            shadow.exceptions.allow(Exception::RefusesAsSoleMember, may_refuse),
             NAME,
             "refuses-intact-vote",
             &[&member, &reason.to_string()],
@@ -153,12 +203,6 @@ pub(crate) fn check_snapshots(
     )
 }
 
-/// A start reads twice what seems damaged, and cannot know more after two bad reads.
-fn is_misread_snapshot(shadow: &ShadowCluster, disk: &MemDisk, name: &str) -> bool {
-    let misreads = disk.misreads_of(&directory(FileKind::Snapshot).join(name));
-    shadow.exceptions.allow(Exception::MisreadTakenForDamage, misreads >= 2)
-}
-
 /// A start must repair the log fully, or new records would follow damaged ones.
 pub(crate) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
     let left = match Wal::read(disk, directory(FileKind::Log)) {
@@ -175,22 +219,4 @@ pub(crate) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
         &[&member, &left],
         format!("n{member} has started, and its log still needs repair: {left}"),
     ))
-}
-
-/// Checks at the end of a run that a member has set files aside as damaged only if a fault had
-/// damaged its disk.
-pub(crate) fn check_set_aside(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> Checked {
-    if shadow.members[member].was_damaged {
-        return Ok(());
-    }
-    let is_excused = |file: &DiskPath| {
-        let former = file.name().split_inclusive(".snap").next();
-        former.is_some_and(|name| is_misread_snapshot(shadow, disk, name))
-    };
-    let mut all = files(disk, &[FileKind::Log, FileKind::Snapshot]);
-    let aside = all.find(|file| is_set_aside(file) && !is_excused(file));
-    ensure(aside.is_none(), NAME, "file-set-aside", &[&member, &aside], || {
-        let file = aside.as_ref().expect("one was found");
-        format!("n{member} has set {file} aside, though nothing on its disk was damaged")
-    })
 }

@@ -89,6 +89,9 @@ impl ShadowCluster {
     pub(crate) fn note_repairs(&mut self, member: usize, disk: &MemDisk) {
         let replica = &mut self.members[member];
         let Some(damage) = &mut replica.damage else { return };
+        if damage.in_store && replica.state.applied < replica.state.snapshot {
+            replica.endangered_snapshot = Some(replica.state.snapshot);
+        }
         damage.in_store = has_rot(disk, FileKind::Store);
         let is_sound = !damage.in_store
             && !has_rot(disk, FileKind::Snapshot)

@@ -70,6 +70,8 @@ pub(crate) struct ShadowMember {
     pub(crate) had_damaged_log: bool,
     /// The same for the store.
     pub(crate) had_damaged_store: bool,
+    /// The last snapshot that waited to be loaded while the store was damaged.
+    pub(crate) endangered_snapshot: Option<LogIndex>,
     /// The durable log before each loss to damage, until the member has recovered.
     pub(crate) lost: Vec<Vec<Slot>>,
     /// The highest entry that the member may ever have had and lost.

@@ -3,28 +3,18 @@
 //! No obligation shows that an axiom is true, or that an induction ends. So the verdict on a copy
 //! names what that assumes beyond the shipped text.
 
+use std::collections::BTreeSet;
+
 use quorate_base::Error;
 
+use crate::formula::Formula;
 use crate::obligations::{Proof, TEXT};
 use crate::parser;
-use crate::theory::Theory;
+use crate::theory::{FactKind, ProofStep, Symbol, SymbolKind, Theory};
 use crate::tokens::{Statement, statements};
 
-/// The symbols by which a counterexample is searched and told.
-const NEEDED_SYMBOLS: [&str; 24] = [
-    "le",
-    "next",
-    "empty",
-    "prefix",
-    "shorter",
-    "last",
-    "change",
-    "voters",
-    "outgoing",
-    "joint",
-    "member",
-    "majority",
-    "near",
+/// The state by which a counterexample is told.
+const NEEDED_STATE: [&str; 11] = [
     "term",
     "candidate",
     "leader",
@@ -37,6 +27,8 @@ const NEEDED_SYMBOLS: [&str; 24] = [
     "doubt",
     "doubt_term",
 ];
+/// The most parts of all obligations together, each of which may repeat all facts.
+const MAX_PARTS: usize = 40_000_000;
 
 impl Proof {
     /// The text of the proof as it ships.
@@ -60,22 +52,60 @@ impl Proof {
             ));
         }
         require_symbols(&proof.theory)?;
+        require_small(&proof.theory)?;
+        proof.check_obligations()?;
         Ok(proof)
+    }
+
+    fn check_obligations(&self) -> Result<(), Error> {
+        let mut names = BTreeSet::new();
+        for obligation in self.obligations() {
+            if !obligation.is_feasible() {
+                let what =
+                    "its axioms and invariants have too many variables for a search of a cluster";
+                return Err(Error::with_remedy(what, "split those that you have added"));
+            }
+            if let Some(name) = names.replace(obligation.name) {
+                let what = format!("'{name}' is the name of an obligation of every proof");
+                return Err(Error::with_remedy(what, "give the lemma another name"));
+            }
+        }
+        Ok(())
     }
 }
 
+/// An unchanged axiom has to keep its meaning, so all that it may speak of has to stay.
 fn require_symbols(theory: &Theory) -> Result<(), Error> {
-    let shipped = Proof::new(None).theory;
-    let signature = |theory: &Theory, name| {
-        theory.find(name).map(|id| theory.symbol(id)).map(|it| (it.takes.clone(), it.gives))
+    let is_needed =
+        |it: &&Symbol| it.kind == SymbolKind::Fixed || NEEDED_STATE.contains(&&*it.name);
+    let is_kept = |it: &&Symbol| {
+        let own = theory.find(&it.name).map(|id| theory.symbol(id));
+        own.is_some_and(|own| (own.kind, &own.takes, own.gives) == (it.kind, &it.takes, it.gives))
     };
-    match NEEDED_SYMBOLS.into_iter().find(|it| signature(theory, it) != signature(&shipped, it)) {
+    match Proof::new(None).theory.symbols.iter().filter(is_needed).find(|it| !is_kept(it)) {
         None => Ok(()),
-        Some(name) => Err(Error::with_remedy(
-            format!("it lacks the symbol '{name}' with the sorts of the shipped proof"),
-            "declare it as that does, since counterexamples are told with it",
+        Some(Symbol { name, .. }) => Err(Error::with_remedy(
+            format!("it lacks the symbol '{name}' as the shipped proof declares it"),
+            "keep that declaration, on which the axioms or the counterexamples rest",
         )),
     }
+}
+
+fn require_small(theory: &Theory) -> Result<(), Error> {
+    let size = |formula: &Formula| formula.parts(&|_| 1);
+    let facts = theory.facts.iter().flat_map(|it| it.hints.iter().chain([&it.claim])).map(size);
+    let of_step = |step: &ProofStep| {
+        let guards = step.guards.iter().map(|guard| &guard.formula).chain(&step.hints).map(size);
+        guards.chain(step.updates.iter().map(|it| size(&it.everywhere()))).sum()
+    };
+    let each = facts.sum::<usize>() + theory.steps.iter().map(of_step).max().unwrap_or(0);
+    let count =
+        theory.facts.len() + theory.steps.len() * theory.facts_of(FactKind::Invariant).count();
+    if count.saturating_mul(each) <= MAX_PARTS {
+        return Ok(());
+    }
+    let what = format!("its obligations may have over {MAX_PARTS} parts");
+    Err(Error::with_remedy(what, "use fewer or smaller facts and steps"))
 }
 
 /// The axioms that the shipped text lacks, and the order of inductions if that is another.
@@ -107,6 +137,34 @@ mod tests {
             assumed(&changed).into_iter().map(|it| it.replace(char::is_numeric, "")),
         );
         assert_eq!(names, ["axiom nearness, on line ", "define behind, on line "]);
+    }
+
+    #[test]
+    fn a_copy_cannot_change_what_the_axioms_mean_or_outgrow_the_memory() {
+        let many = Vec::from_iter("ABCDEFGHIJKLOPSX".chars().map(|it| format!("{it} <= {it}")));
+        let large = format!("axiom large: {}\naxiom nearness", many.join(" & "));
+        let steps = String::from_iter((0..3_000).map(|at| format!("step idle{at}\n")));
+        for (old, new, problem) in [
+            (
+                "fixed latest(Log, Log)",
+                "define latest(C, L) = C = empty",
+                "lacks the symbol 'latest'",
+            ),
+            ("axiom nearness", &large, "too many variables"),
+            ("axiom nearness", "lemma start: true\naxiom nearness", "'start' is the name of"),
+            ("step crash", &format!("{steps}step crash"), "over 40000000 parts"),
+        ] {
+            let error = Proof::read(&TEXT.replacen(old, new, 1)).map(drop).expect_err(problem);
+            assert!(error.what.contains(problem), "{error}");
+        }
+    }
+
+    #[test]
+    fn the_shipped_proof_is_searched_at_every_size() {
+        let proof = Proof::new(None);
+        let obligations = proof.obligations();
+        let counts = obligations.iter().map(|obligation| obligation.small_searches().count());
+        assert_eq!(BTreeSet::from_iter(counts), [0, 10].into());
     }
 
     #[test]

@@ -137,6 +137,20 @@ impl Formula {
         Formula::for_all(capitals, self)
     }
 
+    /// The number of its parts, if each quantifier is written out for so many values of each sort.
+    pub(crate) fn parts(&self, values: &impl Fn(Sort) -> usize) -> usize {
+        match self {
+            Formula::Variable(_) => 1,
+            Formula::Apply(_, parts) => {
+                parts.iter().map(|part| part.parts(values)).fold(1, usize::saturating_add)
+            }
+            Formula::Quantified(_, bound, body) => bound
+                .iter()
+                .map(|it| values(it.sort()))
+                .fold(body.parts(values), usize::saturating_mul),
+        }
+    }
+
     pub(crate) fn mentions(&self, symbol: SymbolId) -> bool {
         match self {
             Formula::Variable(_) => false,

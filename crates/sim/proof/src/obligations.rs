@@ -142,6 +142,14 @@ fn automatic<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Vec<Formula> {
 }
 
 impl Obligation<'_> {
+    /// Whether its script can be written out.
+    pub(crate) fn is_feasible(&self) -> bool {
+        match &self.subject {
+            Subject::Consistency(claim) => SmallSearch::for_axioms(claim).is_feasible(),
+            Subject::Protocol(_) | Subject::Arithmetic(_) => true,
+        }
+    }
+
     /// Whether a solver proves it by the answer `sat`. For all others it has to answer `unsat`.
     #[must_use]
     pub fn needs_a_model(&self) -> bool {

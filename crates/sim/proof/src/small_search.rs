@@ -7,10 +7,10 @@
 use crate::claim::Claim;
 use crate::counterexample::{self, Counterexample};
 use crate::evaluation::{Element, Sizes};
-use crate::formula::Sort;
+use crate::formula::{Formula, Sort};
 use crate::smt_lib::{application, element};
 use crate::structure::Structure;
-use crate::theory::{Fact, FactKind};
+use crate::theory::{Fact, FactKind, Update};
 
 /// Term 0 and the empty log count too. Each planted mistake shows in one of these.
 const SIZES: [Sizes; 5] = [
@@ -20,6 +20,9 @@ const SIZES: [Sizes; 5] = [
     Sizes { servers: 3, terms: 4, sets: 4, logs: 4 },
     Sizes { servers: 4, terms: 4, sets: 5, logs: 6 },
 ];
+
+/// The most parts of a search's script. An edited proof may have formulas with many variables.
+const MAX_PARTS: usize = 20_000_000;
 
 /// The axioms have to allow a cluster of this size.
 const SIZES_OF_AXIOMS: Sizes = SIZES[2];
@@ -38,7 +41,23 @@ impl<'a> SmallSearch<'a> {
         let of_size = move |sizes| {
             [false, true].map(|allows_damage| SmallSearch { claim, sizes, allows_damage })
         };
-        SIZES.into_iter().flat_map(of_size)
+        SIZES.into_iter().flat_map(of_size).take_while(SmallSearch::is_feasible)
+    }
+
+    /// Whether its script can be written out.
+    pub(crate) fn is_feasible(&self) -> bool {
+        let query = &self.claim.query;
+        let updates = query.updates.iter().map(Update::everywhere);
+        let others = Vec::from_iter(self.assumed().chain(updates));
+        let all = query.given.iter().chain([&query.goal]).chain(&others);
+        all.map(|it| it.parts(&|sort| self.sizes.of(sort))).fold(0, usize::saturating_add)
+            <= MAX_PARTS
+    }
+
+    /// All axioms and invariants.
+    fn assumed(&self) -> impl Iterator<Item = Formula> {
+        let is_assumed = |it: &&Fact| matches!(it.kind, FactKind::Axiom | FactKind::Invariant);
+        self.claim.query.theory.facts.iter().filter(is_assumed).map(Fact::in_general)
     }
 
     /// A search for any cluster in which all that is given holds.
@@ -63,9 +82,7 @@ impl<'a> SmallSearch<'a> {
     pub fn to_smt_lib(&self) -> String {
         let query = &self.claim.query;
         let mut lines = vec!["(set-option :produce-models true)".to_owned(), self.assertions()];
-        let is_assumed = |it: &&Fact| matches!(it.kind, FactKind::Axiom | FactKind::Invariant);
-        let facts = query.theory.facts.iter().filter(is_assumed);
-        let facts = facts.map(|fact| query.write(&fact.in_general(), &[], Some(self.sizes)));
+        let facts = self.assumed().map(|fact| query.write(&fact, &[], Some(self.sizes)));
         lines.extend(facts.map(|it| format!("(assert {it})")));
         let mut names = Vec::new();
         for (term, sort) in self.unknowns() {

@@ -13,6 +13,7 @@ pub(crate) struct Statement<'a> {
     /// The number of its first line, from 1.
     pub(crate) line: usize,
     tokens: Vec<&'a str>,
+    begins_with_tab: bool,
     position: usize,
 }
 
@@ -23,7 +24,10 @@ pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
         match statements.last_mut() {
             _ if tokens.is_empty() => {}
             Some(last) if text.starts_with(CONTINUATION) => last.tokens.extend(tokens),
-            _ => statements.push(Statement { line, tokens, position: 0 }),
+            _ => {
+                let begins_with_tab = text.trim_start_matches(' ').starts_with('\t');
+                statements.push(Statement { line, tokens, begins_with_tab, position: 0 });
+            }
         }
     }
     statements
@@ -59,6 +63,21 @@ fn tokens(line: &str) -> Vec<&str> {
 impl<'a> Statement<'a> {
     pub(crate) fn tokens(&self) -> &[&'a str] {
         &self.tokens
+    }
+
+    /// Names the mistakes that the grammar would only notice later, as something else.
+    pub(crate) fn check_spelling(&self) -> Parsed<()> {
+        let is_open = |it: &&str| it.strip_prefix('"').is_some_and(|rest| !rest.ends_with('"'));
+        let problem = if self.begins_with_tab {
+            "it is indented with a tab, where two spaces begin a statement and four continue one"
+        } else if self.tokens.iter().any(is_open) {
+            "a quote is not closed on its line"
+        } else if self.tokens.contains(&">") {
+            "there is no '>' or '>=', only '<' and '<='"
+        } else {
+            return Ok(());
+        };
+        Err(problem.to_owned())
     }
 
     pub(crate) fn peek(&self) -> Option<&'a str> {

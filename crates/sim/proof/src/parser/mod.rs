@@ -52,6 +52,9 @@ pub(crate) fn parse(text: &str) -> Parsed<Theory> {
     let mut parser = Parser::default();
     for (mut statement, count) in statements(text).into_iter().zip(1..) {
         let read = parser.statement(&mut statement).and_then(|()| match statement.peek() {
+            Some(token) if KEYWORDS.contains(&token) => {
+                Err(format!("'{token}' is unexpected, since four spaces continue the line before"))
+            }
             Some(token) => Err(format!("'{token}' is unexpected")),
             None if count > MAX_STATEMENTS => {
                 Err(format!("a proof has at most {MAX_STATEMENTS} statements"))
@@ -68,6 +71,7 @@ pub(crate) fn parse(text: &str) -> Parsed<Theory> {
 
 impl Parser {
     fn statement(&mut self, input: &mut Statement<'_>) -> Parsed<()> {
+        input.check_spelling()?;
         match input.take()? {
             "fixed" => self.symbol(SymbolKind::Fixed, input),
             "state" => self.symbol(SymbolKind::State, input),
@@ -169,6 +173,10 @@ impl Parser {
         let lesser = self.copy_of(parameter.sort());
         let pair = [lesser, parameter].map(Formula::Variable);
         let is_lesser = match parameter.sort() {
+            // A symbol of that name could be any relation.
+            Sort::Log if !self.definitions.contains_key("behind") => {
+                return Err("an induction on logs needs the definition 'behind'".into());
+            }
             Sort::Log => self.call("behind", pair.into())?,
             Sort::Term => self.compare("<", pair)?,
             other => return Err(format!("a {other:?} has no order")),
@@ -336,6 +344,7 @@ mod tests {
             ("take n from some(a)", "'exists' takes a Log, not a Server"),
             ("induct b", "induct is a fact's first hint, on a parameter"),
             ("p(a, a) := true", "there is no keyword or state 'p'"),
+            ("induct a", "an induction on logs needs the definition 'behind'"),
             ("lemma all: p(A, A)", "'all' is declared twice"),
         ] {
             let found = parse(&format!("{start}{statement}")).expect_err(statement);
@@ -357,6 +366,10 @@ mod tests {
             ("axiom a: lats(A) = T", "there is no symbol 'lats', but there is 'last'"),
             ("axiom a: !led(T)", "an axiom cannot speak of 'led'"),
             ("state term: Term = false", "a truth value stands where a Term is needed"),
+            ("axiom a: A >= B", "there is no '>'"),
+            ("\t-> true", "indented with a tab"),
+            ("axiom a \"open: true", "a quote is not closed"),
+            ("axiom a: true\n    using a", "four spaces continue"),
             ("fixed (", "'(' is no name"),
             (&format!("axiom a: {}true", "!".repeat(100_000)), "over 100 levels"),
             (&large, "over 10000 parts"),

@@ -179,9 +179,12 @@ impl ShadowCluster {
     /// force, both with and without the `leaving` members.
     fn is_quorum_everywhere(&self, some: Members, leaving: Members) -> bool {
         let decides = |group: Group| group.is_empty() || group.has_quorum(some);
+        let committed = LogIndex(self.committed.len() as u64);
         self.members.iter().all(|replica| {
             let on_disk = self.groups_after(&replica.durable, replica.durable_hard.commit);
-            let mut groups = on_disk.chain(self.possible_groups(replica));
+            // Members may piece together what all of their logs have lost.
+            let lost = replica.lost.iter().flat_map(|log| self.groups_after(log, committed));
+            let mut groups = on_disk.chain(lost).chain(self.possible_groups(replica));
             groups.all(|group| decides(group) && decides(group.after_leaving(leaving)))
         })
     }

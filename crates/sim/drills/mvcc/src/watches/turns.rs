@@ -30,6 +30,8 @@ impl WatchDrill {
 
     pub(super) fn turn(&mut self, drill: &mut Drill) -> Checked {
         let before = self.positions();
+        let is_gathering = |(id, _): &&(WatcherId, _)| self.watches.passed_changes(id.0, id.1) > 0;
+        let begun = Vec::from_iter(before.iter().filter(is_gathering).map(|(_, at)| *at));
         let reads_previous = self.behind().any(|(_, watcher)| watcher.request.prev_kv);
         let StoreHarness { store, disk, model, options, .. } = &self.harness;
         let work_before = store.work_done();
@@ -45,9 +47,10 @@ impl WatchDrill {
         }
         self.note_damage(drill, &damage)?;
         let mut events = self.receive(drill)?;
-        // Only the last revision of a turn may exceed the limits. Watchers share their events.
+        // Only the last revision of a turn may exceed the limits, and one that earlier turns have
+        // gathered. Watchers share their events.
         let last = events.iter().map(|event| event.kv.mod_revision).max();
-        events.retain(|event| Some(event.kv.mod_revision) < last);
+        events.retain(|it| Some(it.kv.mod_revision) < last && !begun.contains(&it.kv.mod_revision));
         at_most("events-of-turn", events.len(), self.options.gathered_events)?;
         let built =
             BTreeMap::from_iter(events.iter().map(|it| (Arc::as_ptr(it), it.size() as u64)));

@@ -198,10 +198,13 @@ impl Segment {
         wanted: usize,
         disk: &dyn Disk,
     ) -> Result<Bytes, DiskError> {
-        match self.substitutes.get(&offset) {
-            Some(frame) => Ok(frame.clone()),
-            None => read_ahead(disk, self.data_file(dir), offset.into(), needed, wanted),
-        }
+        let wanted = match self.substitutes.range(offset..).next() {
+            Some((at, frame)) if *at == offset => return Ok(frame.clone()),
+            // A sector that has failed a read may answer the next one, with wrong bytes.
+            Some((at, _)) => wanted.min(needed.max((at - offset) as usize)),
+            None => wanted,
+        };
+        read_ahead(disk, self.data_file(dir), offset.into(), needed, wanted)
     }
 
     pub(crate) fn empty(id: SegmentId) -> Segment {

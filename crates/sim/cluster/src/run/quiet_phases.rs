@@ -218,7 +218,7 @@ fn old_history(world: &World<Cluster>, schedule: &Schedule) -> Option<Symptom> {
 fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<Symptom> {
     let member = &state.member;
     let waiting = member.waiting() + member.renewals_under_way();
-    if waiting > 0 {
+    if waiting > usize::from(member.has_only_periodic_read()) {
         return Some(
             Symptom::new("requests-wait", format!("{waiting} requests still wait at {node}"))
                 .about(&[&node]),

@@ -110,6 +110,14 @@ impl Member {
         self.requests.waiting() + self.leases.waiting()
     }
 
+    /// Whether one of these is the read by which the member learns from time to time that it is up to
+    /// date, and no other read waits.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_only_periodic_read(&self) -> bool {
+        self.requests.reads.has_only_periodic()
+    }
+
     /// Whether the member's read lease is valid at `now` on its own clock.
     #[must_use]
     pub fn holds_lease(&self, now: Time) -> bool {

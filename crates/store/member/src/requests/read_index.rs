@@ -243,13 +243,22 @@ impl Reads {
         expired
     }
 
+    /// Whether the only read is the one that the member makes from time to time.
+    pub(crate) fn has_only_periodic(&self) -> bool {
+        let sent = self.sent.iter().flat_map(|sent| &sent.reads);
+        let confirmed = self.confirmed.iter().flat_map(|(_, reads)| reads);
+        let mut all = self.unsent.iter().chain(sent).chain(confirmed);
+        matches!((all.next(), all.next()), (Some(Read::CatchUp(_)), None))
+    }
+
     /// See [`Member::leftovers`](crate::Member::leftovers).
     pub(crate) fn leftovers(&self) -> [(&'static str, usize); 4] {
         let Reads { next_id: _, sent, dropped: _, unsent, confirmed, bulk_renewals } = self;
+        let unless_periodic = |count| if self.has_only_periodic() { 0 } else { count };
         [
-            ("requests for a read index", sent.len()),
-            ("unsent reads", unsent.len()),
-            ("confirmed reads", confirmed.iter().map(|(_, reads)| reads.len()).sum()),
+            ("requests for a read index", unless_periodic(sent.len())),
+            ("unsent reads", unless_periodic(unsent.len())),
+            ("confirmed reads", unless_periodic(confirmed.iter().map(|it| it.1.len()).sum())),
             ("bulk renewals", *bulk_renewals),
         ]
     }

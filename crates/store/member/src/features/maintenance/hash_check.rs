@@ -327,7 +327,12 @@ impl Hashes {
     pub(crate) fn leftovers(&self) -> [(&'static str, usize); 1] {
         // A comparison may wait for a member that is down, and the next one follows soon.
         let Hashes { jobs, comparison: _, compared: _ } = self;
-        [("hashes", jobs.len())]
+        // Comparisons are periodic, so each member that has begun one may have a hash under way.
+        let is_periodic = |(at, job): &(usize, &HashJob)| {
+            job.requester.client().is_none()
+                && !jobs.range(..at).any(|earlier| earlier.requester == job.requester)
+        };
+        [("hashes", jobs.len() - jobs.iter().enumerate().filter(is_periodic).count())]
     }
 }
 

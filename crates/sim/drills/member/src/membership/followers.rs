@@ -23,6 +23,8 @@ pub(super) struct Follower {
     pub(super) round: u64,
     has_spoken: bool,
     was_removed: bool,
+    /// Whether it was stuck at the last election timeout at which it was a member.
+    was_stuck: bool,
     /// Its last answer, or when it became a follower.
     answered_at: Option<u64>,
     timeouts_silent: u32,
@@ -52,6 +54,7 @@ impl Followers {
             *removed = Follower {
                 doubted_at: removed.doubted_at,
                 was_removed: true,
+                was_stuck: removed.was_stuck,
                 ..Follower::default()
             };
         }
@@ -87,6 +90,12 @@ impl Follower {
                 .is_some_and(|at| step.facts.elapsed - at < step.config.health_interval_ns)
     }
 
+    /// Under load a follower is always behind. Only a whole timeout without progress counts, which
+    /// may have begun before its removal.
+    fn is_stuck(&self) -> bool {
+        self.timeouts_behind + u32::from(self.was_removed) > 1
+    }
+
     fn is_overdue(&self, step: &MembershipDrillStep<'_>) -> bool {
         self.answered_at
             .is_some_and(|at| step.facts.elapsed - at >= step.config.election_timeout_ns)
@@ -99,10 +108,10 @@ impl Follower {
             self.timeouts_silent += 1;
             self.timeouts_behind += u32::from(self.acknowledged < step.before.commit);
             self.failed_at = if self.is_plainly_silent() { now } else { self.failed_at };
+            self.was_stuck = self.is_stuck();
         }
-        // Under load a follower is always behind. Only a whole timeout without progress counts,
-        // which may have begun before its removal.
-        if self.is_overdue(step) || self.timeouts_behind + u32::from(self.was_removed) > 1 {
+        // The match index of a member that returns begins anew, and so hides its progress since then.
+        if self.is_overdue(step) || self.is_stuck() || self.was_removed && self.was_stuck {
             self.doubted_at = now;
         }
         let Some(message) = message else { return };

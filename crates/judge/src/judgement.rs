@@ -262,7 +262,16 @@ impl Judgement {
         Finding {
             sentences: explanation.sentences.clone(),
             operations: explanation.rows.iter().map(|row| row.operation).collect(),
-            wrong: if let [only] = explanation.wrong[..] { Some(only) } else { None },
+            wrong: match explanation.wrong[..] {
+                [only] => Some(only),
+                // Of answers that contradict each other, the last one is the first that is wrong.
+                ref several => self
+                    .diagnosis
+                    .valid_until
+                    .as_ref()
+                    .map(|until| until.operation)
+                    .filter(|first| several.contains(first)),
+            },
             valid_until: self.diagnosis.valid_until.as_ref().map(|until| until.time.0),
             ..Finding::default()
         }

@@ -43,7 +43,7 @@ impl Limits<'_> {
         if self.is_interrupted() {
             "interrupted".clone_into(reason);
         } else if is_out_of_steps && self.steps.is_none() {
-            reason.push_str("; with --for 5m the clock limits the search instead");
+            reason.push_str("; with 'quorate check --for 5m' the clock limits the search instead");
         }
     }
 

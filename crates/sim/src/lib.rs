@@ -3,6 +3,7 @@
 //! The [`engine`] owns time, randomness, the network, the disks and the faults. A [`scenario`] and a
 //! seed [`generate`] a [`schedule`], and [`cluster::run`] executes it. A [`campaign`] runs many
 //! seeds, and the engine shrinks a failure, and writes its [`repro`] file and its [`chronicle`].
+//! A [`story`] scripts one run instead.
 //!
 //! This crate has the files and the draws that come before and after a run. The run itself is in
 //! `quorate-sim-cluster`, and the drills of single components are in `quorate-member-drills`. A workload, such
@@ -17,7 +18,10 @@ pub mod cluster;
 mod generate;
 pub mod repro;
 pub mod scenario;
+pub mod story;
 
+#[doc(hidden)]
+pub use quorate_sim_cluster::find_check;
 pub use quorate_sim_cluster::{chronicle, schedule};
 
 /// The safety invariants of Raft, for any implementation.

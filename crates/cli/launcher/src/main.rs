@@ -15,7 +15,7 @@ use quorate_cli_core::commands::{HistoryCommand, replay, shrink};
 use quorate_cli_core::exit_codes::{Exit, conclude};
 use quorate_cli_core::output::{ColorWhen, Format, GlobalArgs, Output, exit_with_usage};
 use quorate_cli_core::{help, invocation};
-use quorate_cli_sim::{MistakeArg, SimulatorCommand};
+use quorate_cli_sim::{SimulatorCommand, VariantArgs};
 
 /// The allocator of the whole program, so that a campaign is as fast here as there.
 #[global_allocator]
@@ -53,7 +53,7 @@ enum Command {
         #[command(flatten)]
         run: replay::RunArgs,
         #[command(flatten)]
-        mistake: MistakeArg,
+        variant: VariantArgs,
     },
     /// Find the smallest schedule that still fails in the same way
     #[command(after_help = shrink::EXAMPLES)]
@@ -92,7 +92,7 @@ fn grammar(line: &[OsString]) -> clap::Command {
 fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
     match command {
         Command::OfSimulator(command) => command.run(output),
-        Command::Replay { run, mistake } => quorate_cli_sim::replay(run, mistake, output),
+        Command::Replay { run, variant } => quorate_cli_sim::replay(run, variant, output),
         Command::Shrink(args) => quorate_cli_sim::shrink(args, output),
         Command::OfHistory(command) => command.run(quorate_cli_sim::step_through, output),
     }

@@ -5,21 +5,21 @@
 #![doc(hidden)]
 #![allow(missing_docs, reason = "its items are public only for quorate's own programs")]
 
-mod mistake_arg;
 mod model;
 mod picture_file;
 mod prove;
+mod questions;
 mod replay_and_shrink;
 mod sim;
 mod steer;
 mod validate_trace;
+mod variant_args;
 
 use clap::Subcommand;
 use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 
-pub use self::mistake_arg::MistakeArg;
 use self::model::ModelArgs;
 use self::prove::ProveArgs;
 pub use self::replay_and_shrink::{replay, shrink};
@@ -27,10 +27,11 @@ use self::sim::SimArgs;
 use self::steer::SteerArgs;
 pub use self::steer::view as step_through;
 use self::validate_trace::TraceArgs;
+pub use self::variant_args::VariantArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum SimulatorCommand {
-    Sim(SimArgs),
+    Sim(Box<SimArgs>),
     Steer(SteerArgs),
     /// Model-check the store's Raft protocol or code; without a name, list the models
     Model(ModelArgs),

@@ -11,26 +11,31 @@ use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::{Schedule, Steered};
 use serde::de::DeserializeOwned;
 
-use crate::mistake_arg::MistakeArg;
 use crate::model::counterexample::CounterexampleFile;
+use crate::variant_args::VariantArgs;
 
 /// Runs a schedule or follows a counterexample again, and reports whether the outcome is the same.
-pub fn replay(args: &RunArgs, mistake: &MistakeArg, output: &Output) -> Result<Exit, Error> {
+pub fn replay(args: &RunArgs, variant: &VariantArgs, output: &Output) -> Result<Exit, Error> {
     let name = args.what.to_string_lossy();
     if args.seed.is_none() && args.what.exists() {
-        mistake.refuse()?;
+        variant.refuse_mistake()?;
         if let Some(counterexample) = CounterexampleFile::read(&args.what)? {
+            variant.refuse()?;
             return counterexample.replay(&name, args.out.as_deref(), output);
         }
     }
     let file = repro_file(&args.what);
     if args.seed.is_none() && is_steered(&file) {
-        let (schedule, expected) = repro::load::<Steered>(&file)?;
-        return Ok(report(&Replay::run(args, schedule, Some(expected), None, false)?, "", output));
+        let (mut steered, expected) = repro::load::<Steered>(&file)?;
+        variant.narrow(&mut steered.plan.checks)?;
+        return Ok(report(&Replay::run(args, steered, Some(expected), None, false)?, "", output));
     }
-    let options = mistake.to_words();
-    let (schedule, expected) =
-        args.load(|_| Ok(Scenario::find(&mistake.plant_in(&name))?), &options)?;
+    let options = variant.to_words();
+    let (mut schedule, expected) =
+        args.load(|_| Ok(Scenario::find(&variant.name_of(&name)?)?), &options)?;
+    if expected.is_some() {
+        variant.narrow(&mut schedule.checks)?;
+    }
     Ok(report(&Replay::run(args, schedule, expected, None, false)?, &options, output))
 }
 

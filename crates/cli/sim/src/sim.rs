@@ -4,7 +4,7 @@ use std::num::{NonZeroU64, NonZeroUsize};
 
 use clap::Args;
 use quorate_base::Error;
-use quorate_cli_core::campaign::{self, CampaignArgs, Extras, Pairs, junit};
+use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, Extras, Pairs, junit};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_count;
 use quorate_cli_core::output::Output;
@@ -12,7 +12,8 @@ use quorate_sim::campaign::{feature_pairs, pairs};
 use quorate_sim::scenario::Scenario;
 use serde_json::json;
 
-use crate::mistake_arg::MistakeArg;
+use crate::questions::QuestionArgs;
+use crate::variant_args::VariantArgs;
 
 /// The runs of a scenario that the user names. A campaign of this size has to reach every mark.
 const DEFAULT_SEEDS: u64 = 200;
@@ -28,6 +29,7 @@ Examples:
   quorate sim swarm --runs 10000 --from 1          10,000 runs of one scenario
   quorate sim swarm --from 1 --for 8h --shard 1/4  as many as fit, on one machine of four
   quorate sim smoke --verbose                      with statistics on faults and coverage
+  quorate sim smoke --vary cluster.members=3,5,7   compare what the clients feel
   quorate sim --resume                             resume the last campaign after ^C
   quorate sim --merge one/out two/out              merge the results of several machines
   quorate sim my-scenario.toml --seed 0x2a         one seed of your own scenario";
@@ -36,6 +38,8 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 #[command(mut_arg("mistake", |arg| arg.conflicts_with_all(["resume", "merge"])))]
+#[command(mut_arg("only", |arg| arg.conflicts_with_all(["resume", "merge"])))]
+#[command(mut_arg("without", |arg| arg.conflicts_with_all(["resume", "merge"])))]
 #[command(mut_arg("seeds", |arg| arg.long("runs-per-scenario").hide_short_help(true)))]
 #[command(mut_arg("max_failures", |arg| arg.help(MAX_FAILURES_HELP)))]
 pub struct SimArgs {
@@ -45,7 +49,7 @@ pub struct SimArgs {
     #[arg(long, conflicts_with = "junit")]
     list: bool,
     #[command(flatten)]
-    mistake: MistakeArg,
+    variant: VariantArgs,
     /// The number of runs in all, which the scenarios share by their weights [default: 1,000;
     /// 200 for each scenario that is named; with --for, no limit]
     ///
@@ -55,16 +59,22 @@ pub struct SimArgs {
     runs: Option<NonZeroU64>,
     #[command(flatten)]
     campaign: CampaignArgs,
+    #[command(flatten)]
+    questions: QuestionArgs,
 }
 
 impl SimArgs {
-    fn scenario_names(&self) -> Vec<String> {
-        // A mistake is planted in the cluster, and not in the drills.
-        let shipped = Scenario::shipped_names()
-            .filter(|name| *name != "components" || !self.mistake.is_given());
+    fn scenario_names(&self) -> Result<Vec<String>, Error> {
+        // A mistake is planted in the cluster, and the drills check rules.
+        let has_drills = !self.variant.has_mistake() && self.variant.only.is_none();
+        let shipped = Scenario::shipped_names().filter(|name| *name != "components" || has_drills);
         match &self.scenarios[..] {
-            [] => shipped.map(|name| self.mistake.plant_in(name)).collect(),
-            named => named.iter().map(|name| self.mistake.plant_in(name)).collect(),
+            [] => shipped.map(|name| self.variant.name_of(name)).collect(),
+            named => {
+                let variants =
+                    |name: &String| self.questions.variants_of(&self.variant.name_of(name)?);
+                Ok(named.iter().map(variants).collect::<Result<Vec<_>, _>>()?.concat())
+            }
         }
     }
 
@@ -73,7 +83,7 @@ impl SimArgs {
         let mut args = self.campaign.clone();
         let has_size = args.seeds.is_some() || args.seed.is_some() || args.time_limit.is_some();
         args.runs = self.runs.or((self.scenarios.is_empty() && !has_size).then_some(DEFAULT_RUNS));
-        if self.mistake.is_given() && args.seed.is_none() {
+        if self.variant.has_mistake() && args.seed.is_none() {
             // There is one bug to find.
             args.max_failures.get_or_insert(NonZeroUsize::MIN);
         }
@@ -88,17 +98,22 @@ fn scenarios_help() -> String {
 
 /// Runs the campaign, and prints its summary.
 pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
-    let names = args.scenario_names();
+    let names = args.scenario_names()?;
     if args.list {
         return list(&names, output);
     }
     let pairs = Pairs { inputs: |reached| pairs(reached).collect(), features: feature_pairs };
-    let extras: Extras<'_> = Extras { pairs, ..Extras::default() };
+    let measured = &CampaignFindings::default();
+    let show = &|report: &_| {
+        args.questions.answer(&names, report, measured, args.campaign.verbose, output)
+    };
+    let findings = Some(measured);
+    let extras = Extras { pairs, show, findings, measured: findings, ..Extras::default() };
     let find = &|name: &str, _: &_, _: Option<&_>| Ok(Scenario::find(name)?);
     let exit = junit::recording_errors(args.campaign.junit.as_deref(), "sim", || {
-        campaign::run(names, DEFAULT_SEEDS, find, &args.campaign(), extras, output)
+        campaign::run(names.clone(), DEFAULT_SEEDS, find, &args.campaign(), extras, output)
     })?;
-    if args.mistake.is_given() && exit == Exit::Success && !args.scenarios.is_empty() {
+    if args.variant.has_mistake() && exit == Exit::Success && !args.scenarios.is_empty() {
         output.message("the mistake has not shown; it may need more members or other faults, so try without naming a scenario");
     }
     Ok(exit)

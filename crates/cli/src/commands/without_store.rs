@@ -46,15 +46,15 @@ pub(crate) fn etcd_version(_: &[OsString]) -> Option<String> {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct MistakeArg {}
+pub(crate) struct VariantArgs {}
 
-impl MistakeArg {
+impl VariantArgs {
     pub(crate) fn refuse(&self) -> Result<(), Error> {
         Ok(())
     }
 }
 
-pub(crate) fn replay(args: &RunArgs, _: &MistakeArg, _: &Output) -> Result<Exit, Error> {
+pub(crate) fn replay(args: &RunArgs, _: &VariantArgs, _: &Output) -> Result<Exit, Error> {
     Err(is_needed_by("a run of 'quorate sim'").about(args.what.display()))
 }
 

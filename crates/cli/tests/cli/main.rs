@@ -37,6 +37,7 @@ mod pack_credentials;
 mod porcupine;
 mod prerequisites;
 mod prove;
+mod questions;
 mod record;
 mod remedies;
 mod replay_flags;

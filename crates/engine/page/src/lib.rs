@@ -114,6 +114,12 @@ impl Finding {
     pub fn of_violation(violation: &str, message: &str, at: Option<u64>) -> Finding {
         Finding { sentences: vec![format!("{violation}: {message}.")], at, ..Finding::default() }
     }
+
+    /// That a simulated run has passed.
+    #[must_use]
+    pub fn of_passing_run() -> Finding {
+        Finding { sentences: vec!["no violation".to_owned()], is_sound: true, ..Finding::default() }
+    }
 }
 
 impl Page<'_> {

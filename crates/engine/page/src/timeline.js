@@ -88,7 +88,7 @@
   const time = (at) => view.from + ((at - gutter) / (wide - gutter)) * (view.to - view.from);
 
   function show(from, to) {
-    const minSpan = pageData.is_timed ? 1000 : 2, whole = Math.max((last - first) * 1.06, minSpan);
+    const minSpan = 2, whole = Math.max((last - first) * 1.06, minSpan);
     const span = Math.min(Math.max(to - from, minSpan), whole);
     const middle = Math.min(Math.max((from + to) / 2, first), last);
     view.from = middle - span / 2;
@@ -193,7 +193,7 @@
     }
     if (width > 34 && pen.globalAlpha === 1) {
       pen.fillStyle = inkOn(color);
-      label(texts[operations.text[position]], from + 4, top + BAR / 2 - 0.5, width - 8);
+      label((position === finding?.wrong ? "✗ " : "") + texts[operations.text[position]], from + 4, top + BAR / 2 - 0.5, width - 8);
     }
     pen.globalAlpha = 1;
     if (position === chosen || (matches.length && position === matches[matchAt])) {
@@ -281,7 +281,7 @@
     pen.fillStyle = colors.faint;
     const rough = ((view.to - view.from) / Math.max((wide - gutter) / 90, 1));
     const power = 10 ** Math.floor(Math.log10(rough));
-    const step = [1, 2, 5, 10].map((times) => times * power).find((step) => step >= rough);
+    const step = Math.max([1, 2, 5, 10].map((times) => times * power).find((step) => step >= rough), 1);
     for (let at = Math.ceil(view.from / step) * step; at <= view.to; at += step) {
       if (x(at) < gutter - 1) continue;
       pen.fillText(inWords(at, step), x(at) + 3, AXIS / 2);

@@ -58,6 +58,8 @@ pub use outcome::inherited::Inherited;
 #[doc(hidden)]
 pub use outcome::mark::{Mark, MarkKind};
 #[doc(hidden)]
+pub use outcome::measurements::{Distribution, Measure, Measurements, Sample};
+#[doc(hidden)]
 pub use outcome::signature::Case;
 pub use outcome::signature::Signature;
 pub use outcome::{

@@ -131,7 +131,7 @@ fn the_report_of_a_broken_invariant_has_the_steps_that_led_to_it() {
 
     What happened:
         0.000000 s  n0 starts, and creates count
-        0.010000 s  n0 wakes on timer 0, and writes count
+        0.010000 s  n0 handles timer 0, and writes count
         0.010026 s  n0 has written count without a sync
     ");
 }
@@ -346,7 +346,7 @@ fn a_seed_is_judged_and_explained_at_the_chosen_level() {
 
     What happened:
         0.000000 s  n1 starts
-        3.000000 s  n1 wakes on timer 0 [61 times]
+        3.000000 s  n1 handles timer 0 [61 times]
         3.000000 s  history.jsonl is invalid:
 
       G2-item: Each of T1 and T2 has to come before the other.

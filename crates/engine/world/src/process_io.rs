@@ -51,7 +51,15 @@ impl<'a, M: Clone> Io<'a, M> {
     /// # Panics
     /// When there is no such node.
     pub fn send(&mut self, to: NodeId, message: M) {
-        self.state.send(self.node, to, message);
+        self.send_delayed(to, message, Nanos::ZERO);
+    }
+
+    /// Like [`Io::send`], for a message that takes so much longer than the network's usual time.
+    ///
+    /// # Panics
+    /// When there is no such node.
+    pub fn send_delayed(&mut self, to: NodeId, message: M, delay: Nanos) {
+        self.state.send(self.node, to, message, delay);
     }
 
     /// Arms a timer that fires once `after` has passed on the node's clock. An armed timer gets the

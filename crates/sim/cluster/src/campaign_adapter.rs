@@ -1,7 +1,9 @@
 //! Lets the engine's [campaign] run, describe and shrink a [`Schedule`].
 
 use std::cell::LazyCell;
+use std::io;
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -9,7 +11,7 @@ use quorate_base::Error;
 use quorate_base::counts::plural;
 use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
 use quorate_engine::campaign::watchdog::{MAX_STEP_TIME, run_watched};
-use quorate_engine::campaign::{self, Expected, Outcome, Shrinker, Size};
+use quorate_engine::campaign::{self, Expected, Outcome, Program, ShrinkLimits, Shrinker, Size};
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{NodeId, ScheduledFault, Seed};
 
@@ -19,7 +21,7 @@ use crate::schedule::{
     self, Aim, ClusterPlan, Intervention, LimitsPlan, Rollback, Schedule, SnapshotPlan, Upgrade,
 };
 use crate::sent_requests::SentRequests;
-use crate::{run, shrink};
+use crate::{harm_search, run, shrink};
 
 /// A report lists at most this many operations, and counts the others.
 const MAX_OPERATIONS_LISTED: usize = 10;
@@ -30,12 +32,18 @@ impl subject::Schedule for Schedule {
             RunFor::Shrinking { failure } => shrink::long_enough(self, failure),
             _ => None,
         };
+        let is_measured = !matches!(purpose, RunFor::Shrinking { .. });
         let options = purpose.options();
         let schedule = Arc::clone(self);
         run_watched(MAX_STEP_TIME, move || {
             let outcome = match until {
                 Some(until) => run::run_prefix(&schedule, until),
-                None => run::simulate(&schedule, options).map(Outcome::from),
+                None => run::simulate(&schedule, options).map(|run| {
+                    let measured = is_measured.then(|| run::measurements::of(&run, &schedule));
+                    let mut outcome = Outcome::from(run);
+                    outcome.add_findings(measured.unwrap_or_default());
+                    outcome
+                }),
             };
             outcome.map_err(impossible)
         })
@@ -50,6 +58,7 @@ impl Store for Schedule {
     const SUBJECT: &'static str = "sim";
     const FORMATS: RangeInclusive<u32> = schedule::Format::KNOWN;
     const STEER_COMMAND: Option<&'static str> = Some("steer");
+    const OTHER_FILES: &'static [&'static str] = &[harm_search::FOLDER];
 
     fn origin(&self) -> (&str, Seed) {
         (&self.scenario, self.seed)
@@ -109,6 +118,16 @@ impl Describe for Schedule {
 
     fn chronicle(trace: &[TraceEvent]) -> Vec<Happening> {
         chronicle::of_events(trace)
+    }
+
+    fn try_variants(
+        &self,
+        outcome: &Outcome,
+        limits: ShrinkLimits,
+        folder: &Path,
+        program: &Program,
+    ) -> io::Result<Option<String>> {
+        harm_search::report(&self.clone().into(), outcome, limits, folder, program)
     }
 }
 

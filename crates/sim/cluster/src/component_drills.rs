@@ -47,6 +47,11 @@ pub fn component_names() -> impl Iterator<Item = &'static str> {
     COMPONENTS.iter().map(|component| component.name)
 }
 
+/// The names under which the drills fail.
+pub(crate) fn invariant_names() -> impl Iterator<Item = &'static str> + Clone {
+    COMPONENTS.iter().map(|component| component.invariant)
+}
+
 pub(crate) fn check_component(name: &str) -> Result<(), String> {
     if component_names().any(|known| known == name) {
         return Ok(());
@@ -59,6 +64,12 @@ impl Drills {
     pub(crate) fn new(component: Option<&str>, seed: u64, count: u32, shrinks: bool) -> Drills {
         let component = COMPONENTS.iter().find(|it| count > 0 && Some(it.name) == component);
         Drills { component, seed, count, shrinks }
+    }
+
+    /// No drills if their invariant is one of these.
+    pub(crate) fn without(self, invariants: &[String]) -> Drills {
+        let is_kept = |it: &&Component| !invariants.iter().any(|name| name == it.invariant);
+        Drills { component: self.component.filter(is_kept), ..self }
     }
 
     /// Runs the drills, up to the first that fails.

@@ -9,8 +9,11 @@
 
 mod campaign_adapter;
 mod check_exceptions;
+mod check_names;
 pub mod chronicle;
 mod component_drills;
+pub mod continuation;
+mod harm_search;
 mod invariants;
 mod nodes;
 pub mod run;
@@ -21,6 +24,7 @@ mod shrink;
 mod steered_adapter;
 mod time_bounds;
 
+pub use check_names::find_check;
 pub use component_drills::component_names;
 pub use nodes::held_states::pairs;
 pub use nodes::member_settings::MAX_REQUEST_BYTES;

@@ -1,15 +1,20 @@
 //! Lets the engine replay, describe and shrink a [`Steered`] schedule.
 
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use quorate_base::Error;
 use quorate_engine::campaign::subject::{self, Describe, RunFor, Shrink, Store};
 use quorate_engine::campaign::watchdog::{MAX_STEP_TIME, run_watched};
-use quorate_engine::campaign::{self, Expected, Happening, Outcome, Shrinker, Size};
+use quorate_engine::campaign::{
+    self, Expected, Happening, Outcome, Program, ShrinkLimits, Shrinker, Size,
+};
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{NodeId, ScheduledFault, Seed};
 
 use crate::campaign_adapter::{describe, impossible};
+use crate::harm_search;
 use crate::nodes::NodeKind;
 use crate::run::{self, Steering};
 use crate::schedule::{Intervention, Schedule, Steered};
@@ -29,6 +34,7 @@ impl subject::Schedule for Steered {
 impl Store for Steered {
     const SUBJECT: &'static str = "steer";
     const STEER_COMMAND: Option<&'static str> = Schedule::STEER_COMMAND;
+    const OTHER_FILES: &'static [&'static str] = Schedule::OTHER_FILES;
 
     fn origin(&self) -> (&str, Seed) {
         self.plan.origin()
@@ -78,8 +84,8 @@ impl Describe for Steered {
         for intervention in &self.interventions {
             match intervention {
                 Intervention::Fault(_) | Intervention::Drop { .. } => size.faults += 1,
-                Intervention::Request(_) => size.operations += 1,
-                Intervention::Change(_) => size.changes += 1,
+                Intervention::Request(_) | Intervention::Locker(_) => size.operations += 1,
+                Intervention::Change(_) | Intervention::Proposal { .. } => size.changes += 1,
             }
         }
         size
@@ -99,6 +105,16 @@ impl Describe for Steered {
 
     fn chronicle(trace: &[TraceEvent]) -> Vec<Happening> {
         Schedule::chronicle(trace)
+    }
+
+    fn try_variants(
+        &self,
+        outcome: &Outcome,
+        limits: ShrinkLimits,
+        folder: &Path,
+        program: &Program,
+    ) -> io::Result<Option<String>> {
+        harm_search::report(self, outcome, limits, folder, program)
     }
 }
 

@@ -12,7 +12,7 @@
 //! | `raft_implementation` | the models of the shipped core, for safety and for liveness |
 //! | `frames` | a path as the picture of a cluster shows it |
 //! | `search` | our own search and random walks, for all of these |
-//! | `with_stateright` | the model `election`, and the Explorer (feature `stateright`) |
+//! | `with_stateright` | the searches of `election` and `joint`, and the Explorer (feature `stateright`) |
 //!
 //! ```
 //! use quorate_models::{Outcome, RunOptions, run};
@@ -45,5 +45,5 @@ pub use frames::{Frame, Frames};
 pub use registry::frames;
 pub use registry::{Checks, Error, ModelInfo, explore, registry, replay, run, run_each};
 pub use report::{Expectation, Outcome, PropertyReport, Replay, Report, Trail, Verdict};
-pub use run_options::{Planted, RunOptions};
+pub use run_options::{Planted, RunOptions, is_rule};
 pub use size_parameter::{Bounds, Parameter, Sizes};

@@ -63,7 +63,13 @@ trait Runner: fmt::Debug + Send + Sync {
     }
 }
 
-/// The models that our own search runs, each built by this function.
+/// Whether stateright does this search. It has no walks, and the other models are too large for it.
+fn is_by_stateright(model: &str, options: &RunOptions) -> bool {
+    model == "election"
+        || cfg!(feature = "stateright") && model == "joint" && options.walk.is_none()
+}
+
+/// The models that implement our own trait, each built by this function.
 struct Searched<M>(fn(&Request) -> M);
 
 impl<M> fmt::Debug for Searched<M> {
@@ -74,6 +80,10 @@ impl<M> fmt::Debug for Searched<M> {
 
 impl<M: Model> Runner for Searched<M> {
     fn run(&self, request: &Request, options: &RunOptions) -> Result<Report, Error> {
+        #[cfg(feature = "stateright")]
+        if is_by_stateright(request.model, options) {
+            return Ok(with_stateright::run(request, self.0, options));
+        }
         Ok(search::run(request, (self.0)(request), options))
     }
 
@@ -93,7 +103,7 @@ impl<M: Model> Runner for Searched<M> {
 
     #[cfg(feature = "stateright")]
     fn explore(&self, request: &Request, address: SocketAddr) -> Result<(), Error> {
-        with_stateright::explore((self.0)(request), address)
+        with_stateright::explore(request.model, (self.0)(request), address)
             .map_err(|source| Error::Address { address, source })
     }
 }
@@ -173,6 +183,16 @@ pub enum Error {
         /// The names of its mistakes, separated by commas.
         known: String,
     },
+    /// The model has no property of that name.
+    #[error("model {model} has no property {name:?} at this size; its properties are: {known}")]
+    UnknownProperty {
+        /// The model's name.
+        model: &'static str,
+        /// The unknown name.
+        name: String,
+        /// The names of its properties, separated by commas.
+        known: String,
+    },
     /// The model runs the shipped code, in which only canaries can plant mistakes.
     #[error(
         "model {model} is the shipped code, and makes no mistakes of its own; \
@@ -223,6 +243,9 @@ const fn bounds(default: u8, min: u8, max: u8) -> Bounds {
 const fn planted(name: &'static str) -> Planted {
     Planted { name, sizes: &[] }
 }
+
+/// With one more election few spaces can be searched whole, but harm lies near their start.
+const MAX_STATES_FOR_HARM: u64 = 1_000_000;
 
 /// Only with more than three servers can a repeated vote complete a quorum.
 const FIVE_SERVERS: &[(Parameter, u8)] = &[(Parameter::Servers, 5), (Parameter::Terms, 1)];
@@ -492,9 +515,13 @@ pub fn run(name: &str, options: &RunOptions) -> Result<Report, Error> {
 pub fn run_each(name: &str, options: &RunOptions) -> Result<Vec<Report>, Error> {
     let model = find(name)?;
     let searches = match options.sizes.is_empty() && options.walk.is_none() {
-        true => model.default_searches().iter().map(|search| search.options(options)).collect(),
+        true => {
+            let usual = model.default_searches().into_iter().map(|search| search.options(options));
+            usual.chain(model.search_for_harm(options)).collect()
+        }
         false => vec![model.with_one_size(options)],
     };
+    model.check_properties(&model.with_one_size(options))?;
     let mut reports: Vec<Report> = Vec::new();
     for options in searches {
         if reports.iter().all(|report| report.outcome() == Outcome::Sound) {
@@ -559,6 +586,31 @@ impl ModelInfo {
         self.searches.iter().map(search).collect()
     }
 
+    /// The default sizes are enough to break each rule. Harm takes another election after that.
+    fn search_for_harm(&self, options: &RunOptions) -> Option<RunOptions> {
+        let is_needed = options.only_harm && self.checks == Checks::Safety;
+        let first = self.default_searches().into_iter().next().filter(|_| is_needed)?;
+        let mut further = first.options(options);
+        let counts_elections = |it: &&_| matches!(it, (Parameter::Elections | Parameter::Terms, _));
+        let (parameter, bounds) = self.sizes.iter().find(counts_elections)?;
+        let size = further.sizes.get_mut(parameter).filter(|size| **size < bounds.max)?;
+        *size += 1;
+        further.state_limit = further.state_limit.into_iter().chain([MAX_STATES_FOR_HARM]).min();
+        Some(further)
+    }
+
+    /// Refuses to do without a property that the model does not have.
+    fn check_properties(&self, options: &RunOptions) -> Result<(), Error> {
+        for name in &options.without {
+            let known = self.runner.replay(&self.request(options)?, &[])?.properties;
+            if !known.contains(&name.as_str()) {
+                let (name, known) = (name.clone(), known.join(", "));
+                return Err(Error::UnknownProperty { model: self.name, name, known });
+            }
+        }
+        Ok(())
+    }
+
     /// A walk and the Explorer have one size, which need not be small.
     fn with_one_size(&self, options: &RunOptions) -> RunOptions {
         let mut options = options.clone();
@@ -605,7 +657,7 @@ impl ModelInfo {
             }
             sizes.insert(parameter, asked);
         }
-        let is_by_stateright = self.name == "election";
+        let is_by_stateright = is_by_stateright(self.name, options);
         if options.walk.is_some() && is_by_stateright {
             return Err(Error::NoWalks { model: self.name });
         }

@@ -32,6 +32,10 @@ pub struct RunOptions {
     pub sizes: Sizes,
     /// A mistake to plant, by name.
     pub mistake: Option<String>,
+    /// Check none of the [rules of this design](is_rule).
+    pub only_harm: bool,
+    /// The names of properties that are not checked.
+    pub without: Vec<String>,
     /// Take random walks from this seed instead of searching the whole space, until a property
     /// fails or one of the limits below ends them. The model `election` has no walks.
     pub walk: Option<u64>,
@@ -44,4 +48,41 @@ pub struct RunOptions {
     /// The search calls this about once in a thousand states, and ends soon after the first `true`.
     /// A caller that owns a clock sets a time limit with it.
     pub stop: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+}
+
+/// The properties by which this design prevents harm. Another design may break them, and be safe.
+const RULES: &[&str] = &[
+    "CommitCurrentTerm",
+    "CommittedIsDurable",
+    "ConfigurationFromLog",
+    "LeaderAppendOnly",
+    "LeaderHasQuorum",
+    "LeaderIsUpToDate",
+    "LogMatching",
+    "MessageTerm",
+    "MonotonicLog",
+    "MonotonicMatch",
+    "MonotonicTermAndVote",
+    "MoreUpToDate",
+    "OnePendingConfiguration",
+    "OneVoteATerm",
+    "QuorumLog",
+    "VoteBeforeAnswer",
+];
+
+/// Whether a property is a rule of this design. The violation of any other is harm.
+pub fn is_rule(property: &str) -> bool {
+    RULES.contains(&property)
+}
+
+impl RunOptions {
+    pub(crate) fn checks(&self, property: &str) -> bool {
+        !(self.only_harm && is_rule(property) || self.without.iter().any(|it| it == property))
+    }
+
+    /// A bit for each of these properties that is checked.
+    pub(crate) fn checked_among(&self, properties: &[&str]) -> u32 {
+        let checked = properties.iter().enumerate().filter(|(_, name)| self.checks(name));
+        checked.fold(0, |all, (property, _)| all | 1 << property)
+    }
 }

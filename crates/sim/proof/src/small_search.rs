@@ -4,6 +4,8 @@
 //! are counted and the whole invariant holds, so that the answer is a cluster that makes sense. The
 //! script asks only for truth values, since solvers print their models in different ways.
 
+use quorate_spec::quorum::Tally;
+
 use crate::claim::Claim;
 use crate::counterexample::{self, Counterexample};
 use crate::evaluation::{Element, Sizes};
@@ -172,7 +174,7 @@ impl<'a> SmallSearch<'a> {
         let pairs = all.clone().flat_map(|one| all.clone().map(move |other| (one, other)));
         let cases = pairs.filter(|(one, other)| (one == other) == (sets[0] == sets[1])).map(|(one, other)| {
             let both = names.join(" ");
-            let is_majority = (one & other).count_ones() * 2 > other.count_ones();
+            let is_majority = Tally::of_bits(other.into(), one.into()).is_majority();
             let is_near = (one ^ other).count_ones() <= 1;
             let members = [has_members(&names[0], one), has_members(&names[1], other)].join(" ");
             format!("(and {members} (= (majority_ {both}) {is_majority}) (= (near_ {both}) {is_near}))")

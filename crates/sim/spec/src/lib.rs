@@ -54,4 +54,5 @@
 
 pub mod atomic;
 pub mod messages;
+pub mod quorum;
 pub mod trace;

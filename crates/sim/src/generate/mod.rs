@@ -32,7 +32,9 @@ use crate::engine::nemesis::SeededNemesis;
 use crate::engine::{
     Fault, FileKind, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stream,
 };
-use crate::scenario::{Choices, LimitsSpec, Quantity, Scenario, Spec, Within};
+use crate::scenario::{
+    Choices, CostsSpec, LimitsSpec, Quantity, RegionsSpec, Scenario, Spec, Within,
+};
 use crate::schedule::{
     Aftermath, ClockPlan, ClusterPlan, DiskDelays, Format, LeasePlan, LimitsPlan, OperatorAction,
     Phases, Schedule, SnapshotPlan, seed_of_scenario,
@@ -68,6 +70,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     let mut faults = nemesis.faults(nodes, everybody, &|at| churn.members_around(at));
     misdirect_in_log(draw, &mut faults);
     zone::spread(spec, draw, nodes, &mut faults);
+    faults.iter_mut().for_each(|fault| spec.targets.aim(fault));
     let clock = |node: NodeConfig| ClockPlan { offset: node.clock_offset, drift: node.clock_drift };
     let mut schedule = Schedule {
         format: Format::PRESENT,
@@ -75,6 +78,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         seed,
         noise_seed: nemesis.noise_seed(),
         component: None,
+        checks: spec.checks.to_checks(),
         phases: Phases {
             heal_at: spec.phases.fault_time,
             live_within: spec.phases.live_within,
@@ -91,6 +95,8 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         floors: spec.floors.clone(),
         network: nemesis.network(),
         disk: nemesis.disk(),
+        regions: spec.regions.as_ref().map(RegionsSpec::to_regions),
+        costs: spec.costs.as_ref().map(CostsSpec::to_costs),
         disk_delays: DiskDelays::default(),
         steps: None,
         aftermath: Aftermath::default(),

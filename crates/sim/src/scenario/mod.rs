@@ -4,6 +4,9 @@
 //! schedule ([`crate::generate`]). This module reads and checks scenarios and knows those that come
 //! with the program. It draws nothing.
 
+mod checks;
+mod questions;
+mod settings;
 mod table_macro;
 mod toml_tables;
 mod validation;
@@ -23,6 +26,7 @@ use std::path::Path;
 pub(crate) use kv::ActionKind;
 pub(crate) use leases::HoldersSpec;
 pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
+pub(crate) use questions::{CostsSpec, RegionsSpec};
 use quorate_base::files;
 use quorate_base::program_name::quorate;
 use quorate_base::user_text::shell_path;
@@ -33,7 +37,7 @@ use crate::document::{self, DocumentError};
 use crate::engine::TraceHash;
 use crate::engine::campaign::Weight;
 pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
-use crate::schedule::{Mistake, is_name};
+use crate::schedule::{Variant, is_name};
 
 macro_rules! with_texts {
     ($($name:literal)+) => {
@@ -101,6 +105,15 @@ pub enum ScenarioError {
         /// The file.
         file: String,
     },
+    /// A setting in the name does not fit the file.
+    Setting {
+        /// The name.
+        name: String,
+        /// What is wrong.
+        what: String,
+        /// What to do.
+        remedy: String,
+    },
     /// The file has a mistake.
     #[error(transparent)]
     Invalid(#[from] DocumentError),
@@ -124,6 +137,9 @@ impl ScenarioError {
                 format!("{file}: this is a repro file, not a scenario"),
                 format!("run it again with: {} replay {}", quorate(), shell_path(file)),
             ),
+            ScenarioError::Setting { name, what, remedy } => {
+                (format!("{name}: {what}"), remedy.clone())
+            }
             ScenarioError::Invalid(error) => return error.clone().into(),
         };
         quorate_base::Error::with_remedy(what, remedy)
@@ -136,6 +152,12 @@ impl Scenario {
         SHIPPED.iter().map(|(name, _)| *name).chain([LONG])
     }
 
+    /// The coverage points that a run can reach.
+    #[doc(hidden)]
+    pub fn coverage_points() -> impl Iterator<Item = &'static str> + Clone {
+        toml_tables::MARKS.iter().copied()
+    }
+
     /// All scenarios that come with the program.
     ///
     /// # Panics
@@ -146,21 +168,46 @@ impl Scenario {
     }
 
     /// Finds a shipped scenario by name, or reads a path that has a separator or ends in `.toml`.
-    /// A [mistake](Mistake::plant_in) may follow either.
+    /// Settings and a [mistake](crate::schedule::Mistake::plant_in) may follow either, as in
+    /// `smoke+cluster.members=7+stale-read`.
     ///
     /// # Errors
     /// If the scenario is missing or invalid; the error names the location and the remedy.
     pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
-        if let (plain, Some(mistake)) = Mistake::split(name) {
-            let scenario = Scenario::find(plain)?;
-            return Ok(Scenario { name: mistake.plant_in(&scenario.name), ..scenario });
+        let variant = Variant::of(name);
+        let scenario = match variant.plain {
+            LONG => Scenario::long(&variant)?,
+            plain => Scenario::with_settings(plain, &variant)?,
+        };
+        let name = Variant { plain: &scenario.name, ..variant }.to_string();
+        Ok(Scenario { name, ..scenario })
+    }
+
+    fn with_settings(plain: &str, variant: &Variant<'_>) -> Result<Scenario, ScenarioError> {
+        let (file, text) = Scenario::text_of(plain)?;
+        // The file's own mistakes have their lines.
+        let scenario = Scenario::read(&file, &text)?;
+        if variant.settings.is_empty() {
+            return Ok(scenario);
         }
-        if name == LONG {
-            return Scenario::long();
+        let refusal =
+            |what, remedy| ScenarioError::Setting { name: variant.to_string(), what, remedy };
+        if !is_name(&Variant { plain: &scenario.name, ..variant.clone() }.to_string()) {
+            return Err(refusal("a setting has a slash".into(), "write it into the file".into()));
         }
+        let text = settings::apply(&text, variant)
+            .map_err(|what| refusal(what, "name a field of docs/reference/scenario.md".into()))?;
+        Scenario::read(&file, &text).map_err(|error| match error {
+            ScenarioError::Invalid(error) => refusal(error.what, error.remedy),
+            other => other,
+        })
+    }
+
+    /// The name of a scenario's file, and its text.
+    fn text_of(name: &str) -> Result<(String, String), ScenarioError> {
         let shipped = quorate_base::spelling::meant(name, SHIPPED.iter().map(|(name, _)| *name));
         if let Some((name, text)) = SHIPPED.iter().find(|(name, _)| Some(*name) == shipped) {
-            return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
+            return Ok((format!("sim-scenarios/{name}.toml"), (*text).to_owned()));
         }
         if name.contains(std::path::is_separator) || name.ends_with(".toml") {
             let unreadable = |error: std::io::Error| {
@@ -174,7 +221,7 @@ impl Scenario {
             if text.lines().any(|line| line == "[expected]") {
                 return Err(ScenarioError::Repro { file: name.to_owned() });
             }
-            return Scenario::read(name, &text);
+            return Ok((name.to_owned(), text));
         }
         let hint = match quorate_base::spelling::closest(name, Scenario::shipped_names()) {
             Some(close) => format!("did you mean '{close}'? Give one of"),
@@ -207,11 +254,11 @@ impl Scenario {
     }
 
     /// It has to reach the marks of its first scenario, `smoke`, which has a little of everything.
-    fn long() -> Result<Scenario, ScenarioError> {
+    fn long(variant: &Variant<'_>) -> Result<Scenario, ScenarioError> {
         let mut specs = Vec::new();
         let mut text = TraceHash::EMPTY;
         for (name, _) in SHIPPED {
-            let scenario = Scenario::find(name)?;
+            let scenario = Scenario::with_settings(name, variant)?;
             text.mix(scenario.text.value());
             for spec in scenario.specs.into_iter().filter(|spec| spec.short.is_some()) {
                 specs.push(Spec { about: ABOUT_LONG.into(), short: None, ..spec });
@@ -238,7 +285,9 @@ impl Scenario {
 
     /// The marks and counts that a campaign of this scenario has to reach.
     pub fn must_reach(&self) -> impl Iterator<Item = &str> {
-        self.spec().must_reach.iter().map(|name| name.0.as_str())
+        // Checks reach some of them.
+        let has_all_checks = self.spec().checks.to_checks().are_all();
+        self.spec().must_reach.iter().filter(move |_| has_all_checks).map(|name| name.0.as_str())
     }
 
     /// The tables of the scenario's file; the first ones, if it has several.

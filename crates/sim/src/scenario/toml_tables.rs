@@ -7,10 +7,12 @@ use serde::Deserialize;
 
 use super::auth::AuthSpec;
 use super::callers::CallersSpec;
+use super::checks::ChecksSpec;
 use super::kv::WorkloadSpec;
 use super::leases::HoldersSpec;
 use super::locks::LockersSpec;
 use super::membership::{FalseAlarmsSpec, MembershipSpec, TransfersSpec};
+use super::questions::{CostsSpec, RegionsSpec, TargetsSpec};
 use super::table_macro::{ms, table};
 use super::variations::{
     AimSpec, DelaysSpec, HungDiskSpec, RollbackSpec, StepsSpec, TuningSpec, UpgradesSpec,
@@ -39,6 +41,10 @@ pub(crate) struct Spec {
     /// `--runs` and `--for`, and not with `--runs-per-scenario`.
     #[serde(default = "default_weight")]
     pub(crate) weight: u32,
+    /// [Leaves checks out](../guides/change-the-protocol.md). The history, liveness and panics are
+    /// always judged. A scenario that leaves any out has no `must_reach`.
+    #[serde(default)]
+    pub(crate) checks: ChecksSpec,
     /// The size of the cluster, and the timeouts of its members and clients.
     #[serde(default)]
     pub(crate) cluster: ClusterSpec,
@@ -62,6 +68,11 @@ pub(crate) struct Spec {
     /// How fast the disks are between faults.
     #[serde(default)]
     pub(crate) disk: DiskSpec,
+    /// Places the members in regions. A client is beside the member that it asks.
+    pub(crate) regions: Option<RegionsSpec>,
+    /// Lets messages and writes take time by their number and their size. Without this table a
+    /// leader serves six followers as quickly as two.
+    pub(crate) costs: Option<CostsSpec>,
     /// How wrong the members' clocks are between faults.
     #[serde(default)]
     pub(crate) clocks: ClocksSpec,
@@ -109,6 +120,10 @@ pub(crate) struct Spec {
     /// [the other members can repair the damage](../internals/simulator.md#the-fault-model).
     #[serde(default)]
     pub(crate) faults: FaultsSpec,
+    /// Aims the faults of a kind at the leader or at a follower. Each waits from its time on for the
+    /// next step of such a member.
+    #[serde(default)]
+    pub(crate) targets: TargetsSpec,
     /// Delays [the parts of each member's disk](../internals/simulator.md#slow-disks), and its
     /// background work, while faults are injected.
     pub(crate) delays: Option<DelaysSpec>,
@@ -167,7 +182,7 @@ impl Spec {
 pub(crate) struct Reachable(pub(crate) String);
 
 /// The marks that the cluster can reach. [`Count`]s of faults and their effects count as well.
-const MARKS: &[&str] = &[
+pub(super) const MARKS: &[&str] = &[
     "absent-needed",
     "aim-met",
     "answer-refused-by-budget",

@@ -8,3 +8,4 @@ mod formats;
 mod repro;
 mod shrink;
 mod steering;
+mod story;

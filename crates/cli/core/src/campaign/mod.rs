@@ -6,6 +6,7 @@ pub(crate) mod calls;
 mod counted_runs;
 pub mod coverage;
 mod fault_counts;
+pub mod figures;
 mod findings;
 mod finished_shards;
 pub mod grid;
@@ -40,8 +41,8 @@ use quorate_base::user_text::shell_path;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{Store as _, Subject};
 use quorate_engine::campaign::{
-    self, Assurance, Batch, CampaignOptions, Ended, Findings, NoFindings, Plan, Record, Report,
-    Searches, Shard, ShardError,
+    self, Assurance, Batch, CampaignOptions, Ended, Findings, Measurements, NoFindings, Plan,
+    Record, Report, Searches, Shard, ShardError,
 };
 
 pub use self::assurance::{assurance_rows, qualified_pass};
@@ -213,6 +214,8 @@ pub struct Extras<'a, F = NoFindings> {
     pub lcov_file: Option<&'a Path>,
     pub cluster: Option<ClusterDetail<'a>>,
     pub findings: Option<&'a CampaignFindings<F>>,
+    /// The same findings, if the summary is to show them as figures.
+    pub measured: Option<&'a CampaignFindings<Measurements>>,
     /// Makes the further runs that a pass needs, and adds to the findings. It is called once the
     /// campaign's own runs have passed, and before those are saved for the last time.
     pub complete: &'a dyn Fn(&Report),
@@ -230,6 +233,7 @@ impl<F> Default for Extras<'_, F> {
             lcov_file: None,
             cluster: None,
             findings: None,
+            measured: None,
             complete: &|_| {},
             assurance: &|_| Assurance::default(),
         }
@@ -264,7 +268,8 @@ pub fn run_with<S: Subject + 'static, F: Findings>(
     let assurance = &|report: &Report| report.assurance(|| assurance(report));
     let command = reporter.map_or(S::Schedule::SUBJECT, |it| it.facts().command);
     let merged_by = (!args.merge.is_empty()).then_some(command);
-    let detail = Detail { is_verbose: args.verbose, pairs, cluster, merged_by, assurance };
+    let (is_verbose, measured) = (args.verbose, extras.measured);
+    let detail = Detail { is_verbose, pairs, cluster, merged_by, assurance, measured };
     let show = &|report: &Report| {
         show(report)?;
         let mut suites =

@@ -11,8 +11,8 @@ use quorate_base::user_text::{printable, shell_path};
 use quorate_base::wrapping::wrapped;
 use quorate_engine::campaign::subject::Subject;
 use quorate_engine::campaign::{
-    Assurance, Counter, Ended, Finding, MarkKind, NO_CHECK, Report, Shard, Shortcoming, Standing,
-    Tally,
+    Assurance, Counter, Ended, Finding, MarkKind, Measurements, NO_CHECK, Report, Shard,
+    Shortcoming, Standing, Tally,
 };
 use quorate_engine::trace::excerpt;
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ use super::coverage::Covered;
 use super::reporter::Reporter;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
-use super::{calls, counted_runs, fault_counts};
+use super::{CampaignFindings, calls, counted_runs, fault_counts, figures};
 use crate::exit_codes::shortcomings;
 use crate::output::{Output, Paint};
 use crate::upgrade_counts::UpgradeCounts;
@@ -48,6 +48,7 @@ pub(crate) struct Detail<'a> {
     /// The command, such as `run`, if it was given `--merge`.
     pub(crate) merged_by: Option<&'a str>,
     pub(crate) assurance: &'a dyn Fn(&Report) -> Assurance,
+    pub(crate) measured: Option<&'a CampaignFindings<Measurements>>,
 }
 
 /// What only `quorate run` needs.
@@ -102,6 +103,9 @@ pub(crate) fn show<S: Subject>(
         if let Some(counts) = UpgradeCounts::of(&report.total()) {
             line["upgrades"] = counts.to_json();
         }
+        if let Some(measured) = detail.measured {
+            line["measurements"] = figures::to_json(report, measured);
+        }
         let assurance = (detail.assurance)(report);
         if !assurance.is_empty() {
             line["assurance"] = json!(assurance);
@@ -132,7 +136,7 @@ fn format(
     report: &Report,
     searches: &ByScenario,
     resume: Option<&str>,
-    Detail { is_verbose, pairs, cluster, merged_by, assurance }: Detail<'_>,
+    Detail { is_verbose, pairs, cluster, merged_by, assurance, measured }: Detail<'_>,
     paint: Paint,
 ) -> String {
     let mut summary = Summary {
@@ -147,6 +151,7 @@ fn format(
     summary.add_runs();
     summary.add_upgrades();
     summary.add_faults();
+    summary.add_figures(measured);
     summary.add_calls(searches);
     summary.add_search(searches, pairs);
     summary.add_missing();
@@ -226,6 +231,13 @@ impl Summary<'_> {
         if self.cluster.is_some() && self.report.failures.is_empty() && self.total.seeds > 0 {
             self.add("faults", Paint::bold, fault_counts::lines(&self.total, WIDTH - LABEL_WIDTH));
         }
+    }
+
+    /// After a failure, the screen is needed for other lines.
+    fn add_figures(&mut self, measured: Option<&CampaignFindings<Measurements>>) {
+        let measured = measured.filter(|_| self.report.failures.is_empty());
+        let medians = measured.and_then(|it| figures::medians(&it.total()));
+        self.add("measured", Paint::bold, Vec::from_iter(medians));
     }
 
     /// After a failure, the screen is needed for other lines.

@@ -130,7 +130,10 @@ impl RunFiles {
     /// The run's failure, with the operations that show it if the clients have seen it.
     fn finding(&self, history: &History) -> Option<Finding> {
         let end = WorldTime::from_nanos(self.trace.last().map_or(u64::MAX, |event| event.time));
-        let finding = self.failure.clone()?.at(end, 0).finding(history);
+        let Some(failure) = self.failure.clone() else {
+            return self.title.is_some().then(Finding::of_passing_run);
+        };
+        let finding = failure.at(end, 0).finding(history);
         Some(Finding { at: finding.at.filter(|at| *at != u64::MAX), ..finding })
     }
 }

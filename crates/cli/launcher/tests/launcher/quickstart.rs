@@ -36,7 +36,8 @@ fn each_mistake_is_found_and_the_printed_command_replays_it() {
         let folder = TempDir::new().unwrap();
         let scenario = match mistake {
             Mistake::TrustedClock => "clock-skew",
-            Mistake::JointOnlyNew => "membership-churn",
+            Mistake::JointOnlyNew | Mistake::EarlyChange => "membership-churn",
+            Mistake::OldTermCommit => "endings",
             _ => "lease-reads",
         };
         let report =

@@ -8,6 +8,7 @@
 
 pub(crate) mod counterexample;
 mod format_1;
+mod harm_search;
 mod verdict_line;
 
 use std::collections::BTreeMap;
@@ -90,6 +91,12 @@ pub struct ModelArgs {
     /// Plant this mistake in the protocol, for the search to find
     #[arg(long, value_name = "NAME", requires = "name")]
     pub(crate) mistake: Option<String>,
+    /// Check only for harm, such as a lost commit or two leaders, and not the rules of the design
+    #[arg(long, value_name = "KIND", requires = "name", value_parser = ["harm"])]
+    pub(crate) only: Option<String>,
+    /// Do not check the property of this name; may be repeated
+    #[arg(long, value_name = "NAME", requires = "name")]
+    pub(crate) without: Vec<String>,
     /// Walk through the states at random from this seed, instead of searching them all, until ^C,
     /// --for or --states ends the walk
     #[arg(long, value_name = "S", value_parser = parse_seed, requires = "name")]
@@ -120,7 +127,7 @@ pub struct ModelArgs {
         default_missing_value = "127.0.0.1:0",
         value_parser = parse_address,
         requires = "name",
-        conflicts_with_all = ["time_limit", "states", "jobs", "walk", "out", "page"]
+        conflicts_with_all = ["time_limit", "states", "jobs", "walk", "out", "page", "only", "without"]
     )]
     pub(crate) serve: Option<SocketAddr>,
 }
@@ -143,6 +150,8 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
     let mut options = RunOptions {
         sizes: sizes.into_iter().filter_map(given).collect(),
         mistake: args.mistake.clone(),
+        only_harm: args.only.is_some(),
+        without: args.without.clone(),
         walk: args.walk.map(|seed| seed.0),
         threads: args.jobs,
         state_limit: match args.states {
@@ -176,6 +185,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         output.json(&ReportLine::new(&reports, took));
     } else {
         output.data(format_text(&reports, took, output.paint()));
+        harm_search::report(report, &options, output).map_err(to_error)?;
     }
     if let (Some(mistake), Outcome::Sound) = (report.mistake, report.outcome()) {
         output.message(format_args!(

@@ -14,6 +14,11 @@ pub(super) struct Effect {
     text: String,
 }
 
+/// The time of the last step of a run that has failed.
+pub(super) fn failed_at(outcome: &Outcome) -> Option<u64> {
+    outcome.failure.as_ref().map(|_| outcome.lived.as_nanos())
+}
+
 /// The answer to a request, the end of a change, or that the intervention has changed nothing.
 pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<Effect> {
     let Steered { interventions, plan } = schedule;
@@ -22,6 +27,7 @@ pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<
     let events = outcome.history.as_ref()?.events().iter();
     let no_effect = || Effect { at: since, text: "no effect".to_owned() };
     match own {
+        _ if failed_at(outcome).is_some_and(|end| end < since) => Some(no_effect()),
         Intervention::Fault(_) => {
             // The run injects them in the order of time, after the planned ones.
             let is_earlier = |(at, it): &(usize, &Intervention)| {
@@ -40,8 +46,10 @@ pub(super) fn of(schedule: &Steered, index: usize, outcome: &Outcome) -> Option<
         }
         Intervention::Request(_) => {
             // Their clients come after the planned ones, and after a prober for each member.
-            let is_request = |it: &&Intervention| matches!(it, Intervention::Request(_));
-            let earlier = interventions[..index].iter().filter(is_request).count();
+            let has_client = |it: &&Intervention| {
+                matches!(it, Intervention::Request(_) | Intervention::Proposal { .. })
+            };
+            let earlier = interventions[..index].iter().filter(has_client).count();
             let own = plan.clients.len() + plan.cluster.member_nodes() as usize + earlier;
             events.rev().find_map(|event| match &event.kind {
                 EventKind::Operation { client, step, .. } if *client == ClientId(own as u64) => {

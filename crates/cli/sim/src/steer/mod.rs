@@ -27,8 +27,8 @@ use quorate_sim::scenario::Scenario;
 use quorate_sim::schedule::{Schedule, Steered};
 
 use self::session::Session;
-use crate::mistake_arg::MistakeArg;
 use crate::model::counterexample::CounterexampleFile;
+use crate::variant_args::VariantArgs;
 
 const DEFAULT_OUT: &str = "out";
 const EXAMPLES: &str = "\
@@ -49,7 +49,7 @@ pub struct SteerArgs {
     #[arg(long, value_name = "S", value_parser = parse_seed, requires = "what")]
     seed: Option<Seed>,
     #[command(flatten)]
-    mistake: MistakeArg,
+    variant: VariantArgs,
     /// The port on 127.0.0.1 [default: a free one]
     #[arg(long, value_name = "N")]
     port: Option<u16>,
@@ -69,21 +69,25 @@ pub(crate) fn run(args: &SteerArgs, output: &Output) -> Result<Exit, Error> {
 
 /// `quorate view --serve`, which is the older name.
 pub fn view(repro: &Path, address: SocketAddr, output: &Output) -> Result<Exit, Error> {
-    let (schedule, _) = load_steered(&repro_file(repro)).map_err(|error| {
-        Error::with_remedy(
-            error.to_string(),
-            "--serve is for simulated runs: name a run's folder that has a repro.toml",
-        )
-    })?;
+    let file = repro_file(repro);
+    if repro::Head::read(&file).is_none() {
+        return Err(Error::with_remedy(
+            format!("{}: --serve is for simulated runs, and this is none", repro.display()),
+            "name a run's folder that has a repro.toml, or leave out --serve",
+        ));
+    }
+    let (schedule, _) = load_steered(&file)?;
     server::serve(Session::new(schedule, DEFAULT_OUT.into())?, address, output)
 }
 
 impl SteerArgs {
     fn schedule(&self) -> Result<Steered, Error> {
         let Some(what) = &self.what else {
-            return Ok(Schedule::quiet(&self.mistake.plant_in("quiet")).into());
+            let mut quiet = Schedule::quiet(&self.variant.name_of("quiet")?);
+            self.variant.narrow(&mut quiet.checks)?;
+            return Ok(quiet.into());
         };
-        let scenario = Scenario::find(&self.mistake.plant_in(&what.to_string_lossy()));
+        let scenario = Scenario::find(&self.variant.name_of(&what.to_string_lossy())?);
         if self.seed.is_some() && repro::Head::read(&repro_file(what)).is_some() {
             let what = format!("{} is a saved run, and has its seed", what.display());
             return Err(Error::with_remedy(what, "leave out --seed"));
@@ -104,8 +108,9 @@ impl SteerArgs {
         }
         let is_of_run = what.extension().is_some_and(|it| it == "jsonl" || it == "html");
         let named = what.parent().filter(|_| is_of_run).unwrap_or(what);
-        let (schedule, _) = load_steered(&repro_file(named))?;
-        self.mistake.refuse()?;
+        let (mut schedule, _) = load_steered(&repro_file(named))?;
+        self.variant.refuse_mistake()?;
+        self.variant.narrow(&mut schedule.plan.checks)?;
         Ok(schedule)
     }
 }

@@ -69,6 +69,14 @@ fn answer(request: &mut Request, session: &mut Session) -> Answer {
     let url = request.url().to_owned();
     let (path, query) = url.split_once('?').unwrap_or((&url, ""));
     match (request.method(), path) {
+        // A page names planned faults by their places in the list that it shows.
+        (Method::Post, "/edit")
+            if query
+                .strip_prefix("version=")
+                .is_some_and(|it| it != session.version.to_string()) =>
+        {
+            Err("the run has changed since the page showed it, so nothing was done".to_owned())
+        }
         (Method::Post, "/edit") => {
             let edit = serde_json::from_reader(request.as_reader().take(MAX_BODY_BYTES));
             session.edit(edit.map_err(|error| format!("this is no edit: {error}"))?)?;

@@ -9,8 +9,8 @@ use quorate_cli_core::build_info;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::subject::{Describe as _, RunFor, Schedule as _, Store as _};
 use quorate_engine::campaign::{self, Outcome};
-use quorate_page::TracedRun;
 use quorate_page::picture::{Caption, Picture};
+use quorate_page::{Finding, TracedRun};
 use quorate_sim::schedule::{Intervention, Steered};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -21,6 +21,8 @@ pub(super) struct Session {
     pub(super) run: Run,
     /// The schedule before each edit.
     earlier: Vec<Arc<Steered>>,
+    /// The number of edits so far.
+    pub(super) version: u64,
     out: PathBuf,
 }
 
@@ -45,8 +47,11 @@ pub(super) enum Edit {
 struct PageState {
     caption: Caption,
     picture: Option<Picture>,
+    version: u64,
     /// From this time on, nobody can intervene.
     heal_at: u64,
+    /// Nor after this time, at which the run has failed.
+    failed_at: Option<u64>,
     interventions: Vec<Value>,
     faults: Vec<Value>,
     can_undo: bool,
@@ -61,7 +66,7 @@ impl Session {
                 "open the page of its failure instead",
             ));
         }
-        Ok(Session { run, earlier: Vec::new(), out })
+        Ok(Session { run, earlier: Vec::new(), version: 0, out })
     }
 
     /// Changes nothing if the result cannot be run.
@@ -78,24 +83,23 @@ impl Session {
             Edit::Undo => {
                 let earlier = self.earlier.pop().ok_or("there is nothing to undo")?;
                 self.run = Run::of(earlier).map_err(|error| error.to_string())?;
+                self.version += 1;
                 return Ok(());
             }
         }
         // The remedy is about a file.
         let run = Run::of(Arc::new(schedule)).map_err(|error| error.what)?;
         self.earlier.push(std::mem::replace(&mut self.run, run).schedule);
+        self.version += 1;
         Ok(())
     }
 
     pub(super) fn shown(&self) -> impl Serialize {
         let schedule = &self.run.schedule;
         let traced = self.run.traced("");
-        let sentences = traced.finding.as_ref().map(|finding| finding.sentences.clone());
-        let caption = Caption {
-            title: traced.title.clone(),
-            is_sound: sentences.is_none(),
-            sentences: sentences.unwrap_or_else(|| vec!["no violation".to_owned()]),
-        };
+        let Finding { sentences, is_sound, .. } =
+            traced.finding.clone().unwrap_or_else(Finding::of_passing_run);
+        let caption = Caption { title: traced.title.clone(), is_sound, sentences };
         let intervention = |(index, it): (usize, &Intervention)| {
             let text = it.describe(&|node| schedule.node_name(node));
             let effect = effects::of(schedule, index, &self.run.outcome);
@@ -104,6 +108,8 @@ impl Session {
         PageState {
             caption,
             picture: traced.picture(),
+            version: self.version,
+            failed_at: effects::failed_at(&self.run.outcome),
             heal_at: schedule.plan.phases.heal_at.as_nanos(),
             interventions: schedule.interventions.iter().enumerate().map(intervention).collect(),
             faults: self.planned_faults(),

@@ -5,8 +5,8 @@
 
 /**
  * @typedef {{at: number, text: string, planned?: string, effect?: {at: number, text: string} | null}} Entry
- * @typedef {{caption: {title: string, sentences: string[], is_sound: boolean}, picture: PictureData, heal_at: number,
- *   interventions: Entry[], faults: Entry[], can_undo: boolean}} PageState
+ * @typedef {{caption: {title: string, sentences: string[], is_sound: boolean}, picture: PictureData, version: number,
+ *   heal_at: number, failed_at: number | null, interventions: Entry[], faults: Entry[], can_undo: boolean}} PageState
  */
 
 /** In milliseconds. An election takes some hundred. */
@@ -60,6 +60,9 @@ class Steering {
     this.actions = document.createElement("fieldset");
     this.status = make("output", "");
     this.undo = button("undo", () => this.edit("undo"));
+    /** Each click waits for the earlier ones. */
+    this.clicks = Promise.resolve();
+    this.waiting = 0;
     this.done = make("ol", "way done");
     this.planned = make("ol", "");
     this.whatIf = make("details", "", make("summary", "", "Planned faults"), this.planned);
@@ -67,12 +70,13 @@ class Steering {
     this.details = Object.assign(document.createElement("details"), { ontoggle: () => this.inspect() });
     this.details.append(make("summary", "", "Inside the member"), this.inside);
     this.inspection = 0;
+    this.bookmark = 0;
     /** @type {HTMLButtonElement[]} */
     this.needOther = [];
     this.addActions();
     const link = Object.assign(make("a", "", "all events and the timeline"), { href: "page", target: "_blank" });
     const tools = make("p", "choices", this.undo, button("save", () => this.save()), link, this.status);
-    this.picture.below.prepend(make("section", "steering", this.actions, tools, this.done, this.whatIf, this.details));
+    this.picture.below.prepend(make("section", "steering", this.actions, tools, byId("reasons"), this.done, this.whatIf, this.details));
     this.picture.network.onDrop = ({ from, to, number }) => this.add((at) => [{ drop: { at_ns: at, from, to, number } }]);
     this.picture.onDraw = () => this.follow();
     for (const select of [this.member, this.other]) select.onchange = () => this.follow();
@@ -82,6 +86,8 @@ class Steering {
       if (member) this.follow();
     });
     this.show(pageState);
+    const [, frame] = location.hash.match(/^#frame-(\d+)$/) ?? [];
+    if (frame) this.picture.player.go(Number(frame));
   }
 
   addActions() {
@@ -97,7 +103,7 @@ class Steering {
     const jump = (/** @type {number} */ sign) => [{ kind: "clock_jump", node: node(), by_ns: sign * nanos() }];
     /** @type {[string, (Node | string)[]][]} */
     const rows = [
-      ["Steer", [this.member, "at this step; faults last", this.duration, "and the other member is", this.other]],
+      ["Steer", [this.member, "at this step; faults last, and clocks jump by", this.duration, "and the other is", this.other]],
       ["Faults", [
         fault("crash", () => [crash()]),
         fault("power off", () => [{ kind: "power_loss", nodes: [node()], down_for_ns: nanos() }]),
@@ -138,25 +144,33 @@ class Steering {
   /**
    * @param {unknown} edit
    * @param {number} time The picture goes on from here.
+   * @param {number} [version] The edit is only for this version of the run; by default for the latest that the page shows.
    */
-  edit(edit, time = this.picture.player.time) {
-    return this.busy(async () => this.show(await ask("edit", edit), time));
+  edit(edit, time = this.picture.player.time, version = undefined) {
+    return this.inTurn(async () => {
+      const edited = ask(`edit?version=${version ?? this.pageState.version}`, edit);
+      // After a refusal the page shows the run as it is, which another tab may have changed.
+      this.show(await edited.catch(() => ask("picture")), time);
+      await edited;
+    });
   }
 
   save() {
-    return this.busy(async () => {
+    return this.inTurn(async () => {
       const { command } = await ask("save", {});
       this.say(false, "saved; to repeat it: ", make("code", "", command));
     });
   }
 
   /** @param {() => Promise<void>} work */
-  async busy(work) {
-    if (document.body.ariaBusy === "true") return;
+  inTurn(work) {
+    this.waiting++;
     document.body.ariaBusy = "true";
-    this.say(false, "runs …");
-    await work().catch((error) => this.say(true, error.message));
-    document.body.ariaBusy = "false";
+    this.clicks = this.clicks.then(async () => {
+      this.say(false, "runs …");
+      await work().catch((error) => this.say(true, error.message));
+      document.body.ariaBusy = String(--this.waiting > 0);
+    });
   }
 
   /**
@@ -185,22 +199,32 @@ class Steering {
     this.done.replaceChildren(...pageState.interventions.toReversed().map(({ effect, ...own }) =>
       make("li", "", link(own), ...(effect ? ["→", link(effect)] : []))));
     this.planned.replaceChildren(...pageState.faults.map(({ planned }, number) => make("li", "",
-      button("remove", () => this.edit({ remove_fault: number })),
-      button("move here", () => this.edit({ move_fault: [number, this.now()] }, this.now())), planned ?? "")));
+      button("remove", () => this.edit({ remove_fault: number }, undefined, pageState.version)),
+      button("move here", () => this.edit({ move_fault: [number, this.now()] }, this.now(), pageState.version)), planned ?? "")));
   }
 
   /** Follows the picture to another frame, or the reader to another member. */
   follow() {
     const wasOver = this.actions.disabled;
-    this.actions.disabled = this.now() >= this.pageState.heal_at;
-    if (this.actions.disabled) this.say(false, `From ${this.pageState.heal_at / 1e9} s on, the cluster has to recover. Go back to steer it.`);
+    const end = this.reasonToGoBack();
+    this.actions.disabled = end !== null;
+    if (end) this.say(false, `${end} Go back to steer it.`);
     else if (wasOver) this.say(false);
+    // A browser allows only some changes of its address in a second.
+    clearTimeout(this.bookmark);
+    this.bookmark = setTimeout(() => history.replaceState(null, "", `#frame-${this.picture.player.frame}`), 100);
     for (const control of this.needOther) control.disabled = this.member.value === this.other.value;
     for (const drop of this.picture.network.messages.querySelectorAll("button")) drop.disabled = this.actions.disabled;
     for (const row of document.querySelectorAll(".member[data-member]")) {
       row.classList.toggle("chosen", row.getAttribute("data-member") === String(this.member.selectedIndex));
     }
     this.inspect();
+  }
+
+  reasonToGoBack() {
+    const { heal_at: healAt, failed_at: failedAt } = this.pageState;
+    if (failedAt !== null && this.now() > failedAt) return "The run ends here, with its violation.";
+    return this.now() >= healAt ? `From ${healAt / 1e9} s on, the cluster has to recover.` : null;
   }
 
   /** The server has to repeat the run for this, so it waits until the picture has come to rest. */

@@ -62,7 +62,7 @@ pub(crate) struct ReplayArgs {
     #[command(flatten)]
     run: replay::RunArgs,
     #[command(flatten)]
-    mistake: store::MistakeArg,
+    variant: store::VariantArgs,
     /// Stop the programs at this simulated time, and save each node's data directory and a core
     /// dump of each process in --out (by default out/stopped)
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Debugging")]
@@ -147,7 +147,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         args.drawing.refuse()?;
     }
     if is_archive(path) {
-        args.mistake.refuse()?;
+        args.variant.refuse()?;
         warn_of_host(output);
         return replay_programs(args, output);
     } else if args.run.seed.is_none() && is_extracted(&repro_file(path)) {
@@ -158,7 +158,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     let is_missing = (args.run.seed.is_none() || path.extension().is_some()) && !path.exists();
     let flag = args.flag_for_programs().filter(|_| !is_missing);
     if runs_programs(path)? {
-        args.mistake.refuse()?;
+        args.variant.refuse()?;
         warn_of_host(output);
         return match flag {
             Some(_) => replay_programs(args, output),
@@ -175,7 +175,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         args.drawing.refuse()?;
         args.project.refuse()?;
     }
-    store::replay(&args.run, &args.mistake, output)
+    store::replay(&args.run, &args.variant, output)
 }
 
 /// The ways to replay that only runs of `quorate run` have.

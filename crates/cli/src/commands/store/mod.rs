@@ -21,7 +21,7 @@ use quorate_base::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Log, Output};
 use quorate_cli_sim::SimulatorCommand;
-pub(crate) use quorate_cli_sim::{MistakeArg, replay, shrink, step_through};
+pub(crate) use quorate_cli_sim::{VariantArgs, replay, shrink, step_through};
 
 use self::etcd_flags::ServeCommand;
 pub(crate) use self::etcd_flags::version as etcd_version;

@@ -20,6 +20,7 @@ use crate::trace::{
 const MAX_QUOTE_CHARS: usize = 160;
 /// The same for errors and printed lines.
 const MAX_LINE_CHARS: usize = 300;
+const MAX_NOTE_CHARS: usize = 600;
 /// A sentence has at most this many clauses.
 const MAX_CLAUSES: usize = 5;
 
@@ -173,7 +174,7 @@ impl Writer<'_> {
         clauses.extend(output);
         match (&event.kind, &clauses[..]) {
             (Kind::Message { .. }, [_]) if !has_operations && self.links.is_server(node) => {
-                clauses.push(Clause::of_topic("no-reaction", "shows no reaction"));
+                clauses.push(Clause::of_topic("no-reaction", "sends nothing"));
             }
             (_, []) if event.output.is_empty() => clauses.push(Clause::of_topic("run", "runs")),
             _ => {}
@@ -346,11 +347,11 @@ impl Writer<'_> {
                 Clause::new(text, about).and([Entity::Node(*from)])
             }
             Kind::Timer { name: Some(name), .. } => {
-                Clause::of_topic("timer", format!("wakes on its {name} timer"))
+                Clause::of_topic("timer", format!("handles its {name} timer"))
                     .and([Entity::topic(name)])
             }
             Kind::Timer { timer, .. } => {
-                Clause::of_topic("timer", format!("wakes on timer {timer}"))
+                Clause::of_topic("timer", format!("handles timer {timer}"))
             }
             Kind::Disk { .. } if error.is_some() => {
                 Clause::of_topic("disk-failed", "hears that its disk has failed")
@@ -461,7 +462,13 @@ impl Writer<'_> {
 
 /// A note without an annotation is the system's own, so its text has to say what it is about.
 fn of_note(event: &TraceEvent, note: usize, earlier: &[Clause]) -> Clause {
-    let text = message_in_words(&event.notes[note]);
+    let mut whole = String::new();
+    write(&event.notes[note], &mut whole);
+    // An annotated note is a sentence of ours, such as why a member does not start.
+    let text = match event.annotations.iter().any(|it| it.note == note) {
+        true => excerpt(&whole, MAX_NOTE_CHARS),
+        false => cut(&whole),
+    };
     let Some(annotation) = event.annotations.iter().find(|it| it.note == note) else {
         return Clause::new(&text, [Entity::text(&text)]);
     };

@@ -221,8 +221,8 @@ fn a_run_without_progress_shows_the_fault_and_what_repeats() {
         &response,
         &[
             "fault: partition n0 | n2; it drops “offer of the state” from n0 to n2",
-            "n2 wakes on its retry timer, and sends “where is the state?” to n0 [100 times]",
-            "n0 gets “where is the state?” from n2, and shows no reaction [100 times]",
+            "n2 handles its retry timer, and sends “where is the state?” to n0 [100 times]",
+            "n0 gets “where is the state?” from n2, and sends nothing [100 times]",
         ],
     );
 }

@@ -52,7 +52,7 @@ class Logs {
       const element = row(this.describe(frames, frame, member, states), (index) => this.entry(frames, state, index));
       element.dataset.member = String(member);
       element.classList.toggle("down", state.is_down);
-      element.classList.toggle("spare", !state.group.voters.length && !state.terms.length);
+      element.classList.toggle("spare", !state.group.voters.length && !state.terms.length && state.doubt === null);
       element.classList.toggle("acts", frames.data.frames.node[frame] === member);
       element.classList.toggle("blamed", Boolean(violation?.members.includes(member)));
       return element;
@@ -105,7 +105,8 @@ class Logs {
     const isPaused = Frames.during(frames.data.faults, frame).some((fault) => fault.pauses === member);
     const isLearner = group.learners.includes(member) && !group.outgoing.includes(member);
     const isOutside = !isLearner && ![...group.voters, ...group.outgoing].includes(member);
-    const outside = group.voters.length ? "no member" : "spare";
+    // A member in doubt may have lost its group with its log.
+    const outside = group.voters.length ? "no member" : doubt === null ? "spare" : ROLES[role];
     const standing = role !== "follower" ? ROLES[role] : isLearner ? "learner" : isOutside ? outside : ROLES[role];
     const facts = [`term ${term}`];
     if (term > 0) facts.push(vote === null ? "no vote" : `voted for ${frames.list([vote])}`);

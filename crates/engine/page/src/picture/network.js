@@ -7,8 +7,8 @@
 /** The parser knows it, so a page that needs no network has no address in it. */
 const SVG_NAMESPACE = document.createRange().createContextualFragment("<svg></svg>").children[0].namespaceURI;
 const RING = { x: 125, y: 100, radius: 78, node: 17 };
-/** All clients stand in this corner. */
-const CLIENTS = { x: 226, y: 188 };
+/** All clients stand here, if the ring has an even number of members: its middle then lies on links. */
+const CORNER = { x: 226, y: 188 };
 /** The list names at most so many messages, and counts the others. */
 const MAX_LISTED_MESSAGES = 7;
 
@@ -39,10 +39,11 @@ class Network {
    * @param {number} time The player may be between two frames.
    */
   draw(frames, frame, time) {
+    const clients = frames.members.length % 2 ? { x: RING.x, y: RING.y } : CORNER;
     const place = (/** @type {number} */ node) => {
       const angle = (2 * Math.PI * node) / frames.members.length;
       const onRing = { x: RING.x + RING.radius * Math.sin(angle), y: RING.y - RING.radius * Math.cos(angle) };
-      return node < frames.members.length ? onRing : CLIENTS;
+      return node < frames.members.length ? onRing : clients;
     };
     /** Moves a shape to a share of the way, and turns it towards the receiver. */
     const along = (/** @type {{from: number, to: number}} */ link, /** @type {number} */ share) => {
@@ -78,7 +79,7 @@ class Network {
       const name = shape("text", { y: 3 }, frames.list([member]));
       shapes.push(shape("g", { class: `node ${look}`, transform: `translate(${x} ${y})`, "data-member": member }, circle, sign, name));
     });
-    if (frames.data.names.length > frames.members.length) shapes.push(shape("text", { ...CLIENTS, class: "clients" }, "clients"));
+    if (frames.data.names.length > frames.members.length) shapes.push(shape("text", { ...clients, class: "clients" }, "clients"));
     this.drawing.replaceChildren(...shapes);
     this.faults.replaceChildren(...Frames.during(frames.data.faults, frame).map((fault) => make("li", "", `⚡ ${fault.text}`)));
     this.list(frames, messages);

@@ -37,6 +37,10 @@ class Player {
       this.toViolation);
     Object.assign(this.keys, { Home: () => this.go(0), End: () => this.go(Infinity) });
     addEventListener("keydown", (event) => this.handleKey(event));
+    /** @type {EventTarget | null} */
+    this.pointedAt = null;
+    addEventListener("pointerdown", ({ target }) => (this.pointedAt = target));
+    addEventListener("keyup", ({ key }) => key === "Tab" && (this.pointedAt = null));
     // Firefox would press the focused button even so.
     addEventListener("keyup", (event) => event.key === " " && this.takes(event) && event.preventDefault());
   }
@@ -133,11 +137,12 @@ class Player {
   }
 
   /**
-   * Whether a key is for the player. Enter presses a button, and a list of choices keeps the keys up and down.
+   * Whether a key is for the player. Enter presses a button. A list of choices keeps the keys up and down, unless it
+   * was reached with the pointer.
    * @param {KeyboardEvent} event
    */
   takes({ target, key, ctrlKey, metaKey, altKey }) {
-    const isChoosing = target instanceof HTMLSelectElement && (key === "ArrowUp" || key === "ArrowDown");
+    const isChoosing = target instanceof HTMLSelectElement && target !== this.pointedAt && (key === "ArrowUp" || key === "ArrowDown");
     return document.body.dataset.view === "cluster" && key in this.keys && !isChoosing && !ctrlKey && !metaKey && !altKey;
   }
 }

@@ -293,8 +293,9 @@ fn write_explanation<S: Schedule>(
     if let Some(finding) = finding.as_mut().filter(|it| it.operations.is_empty()) {
         finding.operations.clone_from(&outcome.refuting);
     }
+    let finding = finding.unwrap_or_else(quorate_page::Finding::of_passing_run);
     let title = format!("{}, {}", schedule.origin().0, schedule.run_name());
-    let mut run = TracedRun::new(title, history, &outcome.trace, finding);
+    let mut run = TracedRun::new(title, history, &outcome.trace, Some(finding));
     let judgement = judge_again(failure, &artifacts.history);
     run.anomalies = judgement.as_ref().map(Judgement::drawings).unwrap_or_default();
     run.twin = twin;

@@ -9,6 +9,7 @@ pub(super) mod foreign_text;
 pub(super) mod fork;
 pub(super) mod inherited;
 pub(super) mod mark;
+pub(super) mod measurements;
 pub(super) mod signature;
 
 use std::collections::BTreeMap;

@@ -85,7 +85,9 @@ impl Shard {
     }
 
     /// The seed at an index in this shard, in a campaign whose first seed is `from`.
-    pub(crate) fn seed(self, from: Seed, index: u64) -> Seed {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn seed(self, from: Seed, index: u64) -> Seed {
         Seed(from.0.wrapping_add(index.wrapping_mul(self.of)).wrapping_add(self.number - 1))
     }
 

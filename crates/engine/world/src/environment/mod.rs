@@ -250,7 +250,7 @@ impl<M: Clone> WorldState<M> {
 
     /// Sends a message. It draws from the link's stream even if the link is blocked, so that a
     /// block does not affect later messages. Blocks apply here and again on arrival.
-    pub(crate) fn send(&mut self, from: NodeId, to: NodeId, message: M) {
+    pub(crate) fn send(&mut self, from: NodeId, to: NodeId, message: M, after: Nanos) {
         let (seed, count) = (self.seed, self.processes.len());
         assert!(to.index() < count, "{from} sent a message to {to}, but there are {count} nodes");
         let link = &mut self.links[from.index() * count + to.index()];
@@ -274,7 +274,7 @@ impl<M: Clone> WorldState<M> {
             self.counters.one(Count::MessageLost);
             return;
         };
-        let base = self.now.saturating_add(extra);
+        let base = self.now.saturating_add(extra).saturating_add(after);
         let incarnation = self.processes[to.index()].incarnation.max(1);
         for (delay, copy) in
             [(delivery.duplicate, MessageCopy::Duplicate), (delivery.replay, MessageCopy::Replay)]

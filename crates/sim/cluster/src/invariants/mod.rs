@@ -7,7 +7,7 @@
 //!
 //! `reference_model` compares members with the model. `raft`, `membership`, `reads`, `store` and
 //! `disk` group the other invariants by subject. Those of leases, locks and watches lie in
-//! this folder. `fault_model` says which faults may strike.
+//! this folder. `fault_model` says which faults may strike, and `selection` which invariants are harm.
 //!
 //! # What the checks take from the member
 //! They derive durability, configurations, quorums and the expiry of leases by themselves. In these
@@ -54,6 +54,7 @@ mod place_kept;
 mod raft;
 mod reads;
 mod reference_model;
+mod selection;
 mod shadow_logs;
 pub(crate) mod store;
 mod time_bounds;
@@ -80,6 +81,8 @@ use quorate_oracle::etcd_model::Model;
 use quorate_oracle::starts_as_previewed;
 use quorate_raft::Role;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
+use selection::Selected;
+pub(crate) use selection::{is_checked, is_harm, unless_waived};
 use shadow_logs::{Change, Recovered, ballot};
 pub(crate) use shadow_logs::{ShadowCluster, last_of};
 
@@ -98,7 +101,7 @@ macro_rules! invariants {
 
         fn all($schedule: &Schedule, $members: usize) -> Box<dyn Invariant> {
             let all = |_: &Change<'_>, _: &ShadowCluster| Ok(());
-            $(let all = (all, $invariant);)*
+            $(let all = (all, Selected::new($invariant, &[$($file::NAME),+], &$schedule.checks));)*
             Box::new(all)
         }
     };
@@ -153,6 +156,10 @@ invariants! { |schedule, members|
 
 /// The invariants that are the first to break if a read lease lasts too long.
 pub(crate) const RELY_ON_READ_LEASE: [&str; 2] = [lease_exclusion::NAME, no_stale_reads::NAME];
+
+pub(crate) fn names() -> impl Iterator<Item = &'static str> + Clone {
+    STATEMENTS.iter().map(|(name, _)| *name)
+}
 
 /// The statement of an invariant, in one sentence.
 pub(crate) fn statement(invariant: &str) -> &'static str {
@@ -240,7 +247,8 @@ impl Invariants {
             Cause::Boot { .. } => {
                 self.on(ClusterEvent::Started(node), seen)?;
                 let recovered = self.shadow.recovered(member, &node.member, disk)?;
-                check_recovery(&self.shadow, member, &recovered)?;
+                let verdict = check_recovery(&self.shadow, member, &recovered);
+                unless_waived(&self.schedule.checks, verdict)?;
                 self.shadow.boot(member, recovered, log_is_durable(disk));
             }
             // The entries of a failed batch may be on the disk or not, as after a crash.
@@ -259,7 +267,8 @@ impl Invariants {
         self.shadow.record_committed(change);
         if self.drills.is_due(change, matches!(step.cause, Cause::Disk { .. })) {
             let config = member_settings::config(&self.schedule, step.node, false, 1 << 32);
-            self.drills.hold(&mut self.shadow, step.node, &config, disk)?;
+            let verdict = self.drills.hold(&mut self.shadow, step.node, &config, disk);
+            unless_waived(&self.schedule.checks, verdict)?;
         }
         Ok(())
     }

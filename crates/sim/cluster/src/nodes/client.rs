@@ -17,11 +17,12 @@ use crate::nodes::client_session::{ClientSession, Reply};
 use crate::nodes::knowledge::Knowledge;
 use crate::nodes::login::is_login;
 use crate::nodes::message::{Io, Message};
+use crate::nodes::operator::to_change;
 use crate::nodes::request_translation::{AnyRequest, LiveArguments, to_request};
 use crate::nodes::{Attempt, QUIET_POLL_INTERVAL, SharedState, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{
-    Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
+    Action, Intervention, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
 };
 
 const NEXT: TimerId = ClientNode::NEXT;
@@ -75,8 +76,8 @@ pub(crate) struct ClientNode {
     schedule: Arc<Schedule>,
     /// The member of a prober, and its operations. It repeats each until it is answered.
     probe: Option<(NodeId, Vec<PlannedOperation>)>,
-    /// The one request of a client that a person has added to the run.
-    steered: Option<PlannedOperation>,
+    /// The request, if it has one, of a client that a person has added to the run.
+    steered: Option<Vec<PlannedOperation>>,
     position: usize,
     repeats: u32,
     /// How many more operations are replaced by reads. A prober reads until it has an answer.
@@ -102,7 +103,7 @@ impl ClientNode {
     pub(crate) fn boot(
         schedule: &Arc<Schedule>,
         index: usize,
-        steered: Option<&PlannedOperation>,
+        steered: Option<&Intervention>,
         io: &mut Io<'_>,
     ) -> ClientNode {
         let prober = index.checked_sub(schedule.clients.len()).filter(|_| steered.is_none());
@@ -112,7 +113,7 @@ impl ClientNode {
             session: ClientSession::new(ClientId(index as u64), TIMEOUT, (0, 1), user, schedule),
             schedule: Arc::clone(schedule),
             probe: member.map(|member| (member, probe_operations(member, &schedule.phases))),
-            steered: steered.map(|it| PlannedOperation { think: Nanos::ZERO, ..it.clone() }),
+            steered: steered.map(|it| begin_steered(it, io)),
             position: 0,
             repeats: 0,
             forced_reads: 0,
@@ -153,9 +154,14 @@ impl ClientNode {
         }
     }
 
+    /// Whether the client has its last answer, or has given up.
+    pub(crate) fn is_done(&self) -> bool {
+        self.planned().is_none()
+    }
+
     fn planned(&self) -> Option<&PlannedOperation> {
-        if self.steered.is_some() {
-            return self.steered.as_slice().get(self.position);
+        if let Some(steered) = &self.steered {
+            return steered.get(self.position);
         }
         let scheduled = || &self.schedule.clients[self.session.client.0 as usize].operations;
         self.probe.as_ref().map_or_else(scheduled, |(_, operations)| operations).get(self.position)
@@ -301,6 +307,8 @@ impl ClientNode {
             self.serving = None;
         }
         let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));
+        // A person wants to know what the member says that was asked.
+        let asks_once = self.steered.is_some() && !demands_login && !is_login(&pending.request);
         let attempt = match result {
             // The planned operation is still to do after a login, unless there is no such user.
             result if is_login(&pending.request) => match result {
@@ -325,6 +333,7 @@ impl ClientNode {
         };
         match pause {
             Some(pause) => io.set_timer(NEXT, pause),
+            None if asks_once => self.proceed(Attempt::Answered, run, io),
             None => self.proceed(attempt, run, io),
         }
     }
@@ -425,6 +434,19 @@ impl ClientNode {
             "position": self.position,
             "open": self.session.pending.as_ref().map(|pending| pending.operation.0),
         })
+    }
+}
+
+/// Returns the operations of an intervention's client. A proposal needs none, and is sent at once.
+fn begin_steered(intervention: &Intervention, io: &mut Io<'_>) -> Vec<PlannedOperation> {
+    match intervention {
+        Intervention::Request(it) => vec![PlannedOperation { think: Nanos::ZERO, ..it.clone() }],
+        Intervention::Proposal { member, change } => {
+            let request = Box::new(Request::ChangeMembers(to_change(&change.action)));
+            io.send(*member, Message::Request { id: 0, credential: None, request });
+            Vec::new()
+        }
+        other => unreachable!("{other:?} has no client"),
     }
 }
 

@@ -7,7 +7,7 @@ use quorate_raft::{Body, LogIndex, Role};
 use quorate_vfs::DiskOp;
 
 use super::message::Io;
-use crate::schedule::Moment;
+use crate::schedule::{Moment, Target};
 
 /// Reports the moments that a member's output shows.
 pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
@@ -48,6 +48,20 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
         }
         _ => {}
     }
+}
+
+/// Reports the role of a member that has taken a step.
+pub(super) fn of_role(member: &Member, io: &mut Io<'_>) {
+    let view = member.view();
+    let target = match view.role {
+        _ if !member.is_caught_up() => return,
+        Role::Leader => Target::Leader,
+        Role::Follower if view.leader.is_some() && view.configuration.is_voter(view.id) => {
+            Target::Follower
+        }
+        _ => return,
+    };
+    io.moment(target.name());
 }
 
 /// Reports [`Moment::LeaseEnding`] if a leader's entries from `first` on revoke a lease.

@@ -13,7 +13,7 @@ use quorate_oracle::disk_layout::directory;
 use quorate_vfs::{DiskError, DiskOp, DiskPath, MemDisk, ReadDisk, ReadOnly};
 
 use super::message::Io;
-use crate::schedule::{DiskDelays, DiskPart, Schedule};
+use crate::schedule::{Costs, DiskDelays, DiskPart, Schedule};
 
 /// The timers from this one on end the batches of reads. Those below are the member's.
 const FIRST_READ_TIMER: u32 = 16;
@@ -25,6 +25,7 @@ const EARLY_READ_SHARE: u32 = 500_000;
 #[derive(Debug)]
 pub(crate) struct MemberDisk {
     delays: DiskDelays,
+    costs: Option<Costs>,
     heal_at: Nanos,
     /// The batch that each queue has under way.
     pub(crate) log_batch: Option<BatchId>,
@@ -62,6 +63,7 @@ impl MemberDisk {
             Stream::new(noise, "page-cache", io.node().0.into(), io.incarnation().into());
         MemberDisk {
             delays: schedule.disk_delays,
+            costs: schedule.costs,
             heal_at: schedule.phases.heal_at,
             log_batch: None,
             store_batch: None,
@@ -96,7 +98,7 @@ impl MemberDisk {
             DiskQueue::Log => self.delays.log.draw(io.stream("log-delays")),
             DiskQueue::Store => self.delays.store.draw(io.stream("store-delays")),
         };
-        let delay = self.until_healed(drawn, io);
+        let delay = self.until_healed(drawn, io) + self.time_of_bytes(&operations);
         let under_way = match queue {
             DiskQueue::Log => {
                 io.submit_delayed(batch.0, operations, delay);
@@ -112,6 +114,14 @@ impl MemberDisk {
             }
         };
         assert_eq!(under_way, None, "a queue has one batch under way at a time");
+    }
+
+    fn time_of_bytes(&self, operations: &[DiskOp]) -> Nanos {
+        let bytes = operations.iter().map(|operation| match operation {
+            DiskOp::Write { data, .. } => data.len(),
+            _ => 0,
+        });
+        self.costs.map_or(Nanos::ZERO, |costs| costs.of_writing(bytes.sum()))
     }
 
     /// Whether a batch that was under way when the store's queue began to hang does not end, like a

@@ -14,6 +14,7 @@ mod fault_triggers;
 pub(crate) mod held_states;
 pub(crate) mod member_disk;
 mod member_driver;
+mod member_network;
 pub(crate) mod member_settings;
 mod message;
 mod planted_mistakes;

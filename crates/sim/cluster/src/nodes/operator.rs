@@ -529,7 +529,7 @@ fn to_members_request(action: &OperatorAction, present: &Configuration) -> Optio
 }
 
 /// A change without members leaves the joint configuration.
-fn to_change(action: &OperatorAction) -> MembershipChange {
+pub(super) fn to_change(action: &OperatorAction) -> MembershipChange {
     let changes = action.changes().into_iter().map(|change| match change {
         MemberChange::Voter(node) => Change::AddVoter(to_raft_id(node)),
         MemberChange::Learner(node) => Change::AddLearner(to_raft_id(node)),

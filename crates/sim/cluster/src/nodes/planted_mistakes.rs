@@ -2,10 +2,10 @@
 //! what passes between it and the world. The checks are not told.
 
 use quorate_engine::FileKind;
-use quorate_member::{Member, PeerMessage, Request};
+use quorate_member::{Input, Member, MembersRequest, PeerMessage, Request};
 use quorate_oracle::disk_layout::directory;
 use quorate_proto::raftpb::{Entry, HardState};
-use quorate_raft::{Body, Message};
+use quorate_raft::{AppendOutcome, Body, LogIndex, Message, Role};
 use quorate_vfs::{Disk, DiskOp};
 use quorate_wal::{SnapshotId, Wal, WalOptions};
 
@@ -49,4 +49,42 @@ pub(super) fn forge_vote(request: &PeerMessage, candidate: &Member) -> Option<Pe
     let leaves = group.outgoing.contains(&message.to) && !group.voters.contains(&message.to);
     let message = Message { from: message.to, to: message.from, term, body };
     leaves.then(|| PeerMessage::Raft { message, payloads: Vec::new() })
+}
+
+/// Lets a leader take a follower that has all entries of earlier terms to have its first own one too.
+/// It then commits them as if it counted their copies.
+pub(super) fn count_old_entries(reply: &mut PeerMessage, leader: &Member) {
+    let view = leader.view();
+    if let PeerMessage::Raft { message, .. } = reply
+        && let Body::AppendReply(AppendOutcome::Accepted { matched }) = &mut message.body
+        && view.role == Role::Leader
+        && *matched > view.commit
+        && !view.log.matches(*matched, view.term)
+        && view.log.matches(matched.next(), view.term)
+    {
+        *matched = matched.next();
+    }
+}
+
+/// Makes up the acknowledgements without which a new leader would refuse this change of the membership.
+pub(super) fn forge_first_commit(input: &Input, leader: &Member) -> Vec<PeerMessage> {
+    let view = leader.view();
+    let is_change = match input {
+        Input::Request { request: Request::Members(request), .. } => matches!(
+            request,
+            MembersRequest::Add { .. } | MembersRequest::Remove(_) | MembersRequest::Promote(_)
+        ),
+        Input::Request { request, .. } => matches!(request, Request::ChangeMembers(_)),
+        _ => false,
+    };
+    let mut uncommitted = (view.commit.0 + 1..=view.log.last_index().0).map(LogIndex);
+    let first_own = uncommitted.find(|index| view.log.matches(*index, view.term));
+    let is_early = view.role == Role::Leader && !view.log.matches(view.commit, view.term);
+    let Some(matched) = first_own.filter(|_| is_change && is_early) else { return Vec::new() };
+    let reply = |from| {
+        let body = Body::AppendReply(AppendOutcome::Accepted { matched });
+        let message = Message { from, to: view.id, term: view.term, body };
+        PeerMessage::Raft { message, payloads: Vec::new() }
+    };
+    view.progress.iter().map(|follower| reply(follower.id)).collect()
 }

@@ -423,7 +423,7 @@ pub(crate) fn note_start(member: &Member, io: &mut Io<'_>) {
 
 /// Notes why a member does not start.
 pub(crate) fn note_refusal(reason: &str, io: &mut Io<'_>) {
-    say("refusal", &[&Entity::text(reason)], format!("says: {reason}")).note(io);
+    say("refusal", &[&Entity::text(reason)], format!("says “{reason}”")).note(io);
 }
 
 /// Notes what a step has changed at a member.

@@ -13,12 +13,13 @@ use quorate_member::{FirstStartMessage, Member, Standing};
 use quorate_mvcc::Revision;
 use quorate_oracle::consensus::Breach;
 use quorate_oracle::disk_layout::{directory, exposed, followed_batches, witness_copy};
-use quorate_raft::{Configuration, LogIndex};
+use quorate_raft::{Configuration, LogIndex, Role};
 use quorate_vfs::DiskPath;
 use serde_json::{Map, Value, json};
 
 use super::aim_watch::AimWatch;
 use super::lasting_faults::AimedEnding;
+use super::measurements::Leadership;
 use super::old_copies::{DiskCopy, Forgetting};
 use super::state_at_step::RewindRequest;
 use super::steering::Steering;
@@ -43,7 +44,7 @@ pub(super) const AUTO_COMPACTION_CLIENT: ClientId = ClientId(1_000_000);
 const WOKEN_SHARE: u32 = 300_000;
 
 pub(crate) struct Cluster {
-    /// It has the faults of `steering` too.
+    /// It has the faults and lockers of `steering` too.
     pub(super) schedule: Arc<Schedule>,
     /// The schedule as the nodes know it.
     plan: Arc<Schedule>,
@@ -96,6 +97,7 @@ pub(crate) struct Cluster {
     held_until: WorldTime,
     /// Each member's transient states after its last step.
     pub(super) states: Vec<u32>,
+    pub(super) leadership: Leadership,
     pub(super) pairs: Pairs,
     pub(super) states_by_role: StatesByRole,
 }
@@ -105,7 +107,7 @@ impl Cluster {
         let members = plan.cluster.member_nodes() as usize;
         let mut nodes = NodeKind::all(&plan);
         let steering = Steering::new(interventions, &mut nodes);
-        let schedule = steering.with_faults(&plan);
+        let schedule = steering.add_to(&plan);
         let founders = (0..schedule.cluster.members).map(|index| to_raft_id(NodeId(index)));
         let mut source = Map::new();
         source.insert("scenario".into(), schedule.scenario.clone().into());
@@ -147,6 +149,7 @@ impl Cluster {
             history: None,
             held_until: WorldTime::ZERO,
             states: vec![0; members],
+            leadership: Leadership::default(),
             pairs: Pairs::new(),
             states_by_role: StatesByRole::default(),
             nodes,
@@ -389,10 +392,12 @@ impl System for Cluster {
                 ClusterNode::Member(member.into())
             }
             NodeKind::Client(at) => {
-                let steered = self.steering.request_of(node);
+                let steered = self.steering.cause_of(node);
                 ClusterNode::Client(ClientNode::boot(schedule, at, steered, io).into())
             }
-            NodeKind::Locker(at) => ClusterNode::Locker(LockerNode::boot(schedule, at, io).into()),
+            NodeKind::Locker(at) => {
+                ClusterNode::Locker(LockerNode::boot(&self.schedule, at, io).into())
+            }
             NodeKind::Caller(at) => ClusterNode::Caller(CallerNode::boot(schedule, at, io).into()),
             NodeKind::Operator => {
                 let steered = self.steering.changes().cloned().collect();
@@ -490,10 +495,13 @@ impl System for Cluster {
         if let Some(states) = self.states.get_mut(step.node.index()) {
             self.pairs.note_fault(*states, step.cause);
             if let Some(ClusterNode::Member(node)) = view.node(step.node) {
+                let leads = node.member.view().role == Role::Leader;
+                self.leadership.note(step.node.index(), leads, step.time);
                 self.note_committed(node);
                 self.record_compaction(step.time, node.member.store().compact_revision());
             } else {
                 *states = 0;
+                self.leadership.note(step.node.index(), false, step.time);
                 self.shared.held.take_if(|held| *held == step.node);
             }
         }
@@ -536,7 +544,8 @@ impl System for Cluster {
             return Some(vec![bytes.clone()]);
         }
         let mut parts = exposed(disk, files);
-        if files == FileKind::Log {
+        // Whoever damages a log on purpose means its records, and not its witness.
+        if files == FileKind::Log && !self.steering.has_rotted(node, view.now()) {
             parts.extend(witness_copy(disk));
         }
         Some(parts)

@@ -14,7 +14,9 @@ pub(super) fn run(world: &mut World<Cluster>) -> Result<(), Stopped> {
         match intervention {
             Intervention::Fault(fault) => world.inject(fault).expect("it has been checked"),
             Intervention::Drop { from, to, number, .. } => world.drop_message(from, to, number),
-            Intervention::Request(_) => world.let_go(added.as_slice()),
+            Intervention::Request(_) | Intervention::Proposal { .. } | Intervention::Locker(_) => {
+                world.let_go(added.as_slice());
+            }
             // The operator knows the times of its changes, but may not have started yet.
             Intervention::Change(_) => {
                 let operator = world.system().find(NodeKind::Operator);

@@ -19,7 +19,9 @@ mod intact_entries;
 mod interventions;
 mod last_copy;
 mod lasting_faults;
+pub mod live;
 mod liveness;
+pub(crate) mod measurements;
 mod member_progress;
 mod old_copies;
 mod outsiders;
@@ -49,9 +51,10 @@ use self::engine_adapter::Cluster;
 pub use self::state_at_step::{rewind, rewind_steered};
 pub(crate) use self::steering::Steering;
 use crate::check_exceptions::Exception;
+use crate::check_names::find_check;
 use crate::invariants::{self, Invariants, fault_model};
 use crate::nodes::ClientCounts;
-use crate::schedule::{self, Intervention, Schedule};
+use crate::schedule::{self, Intervention, Only, Schedule};
 
 /// A hundredth of the checker's default limit, which nearly all histories stay far below.
 const QUICK_CHECK_STEPS: u64 = 10_000;
@@ -88,6 +91,7 @@ pub struct Run {
     /// The members that refused to start from their disks at the end, and why. That is a violation
     /// unless the disks were damaged.
     pub refusals: BTreeMap<NodeId, String>,
+    leadership: measurements::Leadership,
 }
 
 impl From<Run> for campaign::Outcome {
@@ -177,6 +181,9 @@ fn run_phases(world: &mut World<Cluster>) -> Option<Failure> {
             return Ok(missing.map(|it| liveness_failure(world.now().since(healed), it)));
         }
         let invariant = invariants::store::corruption_alarm::NAME;
+        if !invariants::is_checked(&schedule.checks, invariant) {
+            return Ok(None);
+        }
         let unnoticed = corruption_phase::run(world, schedule)?;
         Ok(unnoticed.map(|symptom| from_breach(Breach { invariant, symptom: symptom.into() })))
     })
@@ -189,6 +196,13 @@ fn judge_phases(
     phases: impl FnOnce(&mut World<Cluster>) -> Result<Option<Failure>, Stopped>,
 ) -> Option<Failure> {
     Failure::of_phase(world, from_breach, |world| match phases(world) {
+        // The phases have checks of their own, after which they cannot go on.
+        Err(Stop::Violation { violation, .. })
+            if world.system().shared.phase.is_healed()
+                && !invariants::is_checked(&schedule.checks, violation.invariant) =>
+        {
+            Ok(None)
+        }
         Err(Stop::Violation { violation, .. })
             if voided_read_lease::explains(&violation, world, schedule) =>
         {
@@ -237,6 +251,9 @@ fn build(
     max_steps: u64,
 ) -> Result<World<Cluster>, String> {
     schedule.check()?;
+    for name in &schedule.checks.without {
+        find_check(name).map_err(|error| error.to_string())?;
+    }
     let members = schedule.cluster.member_nodes() as usize;
     let asked = schedule.clients.iter().flat_map(|client| &client.operations);
     if let Some(operation) =
@@ -309,6 +326,7 @@ fn into_outcome(
         trace,
         took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
         refusals: world.system().refusals.clone(),
+        leadership: std::mem::take(&mut world.system_mut().leadership),
         history: {
             (history, invariants) = world.into_system().into_parts();
             history
@@ -317,7 +335,9 @@ fn into_outcome(
     history_annotations::add_faults(&mut outcome.history, faults);
     history_annotations::name_clients(&mut outcome.history);
     outcome.empty = missed_floor(schedule, &outcome);
-    if failure.as_ref().is_none_or(|it| it.kind == FailureKind::Liveness) {
+    // Without invariants, members may well panic long after the first wrong answer.
+    let is_of_answers = schedule.checks.only == Some(Only::Answers);
+    if is_of_answers || failure.as_ref().is_none_or(|it| it.kind == FailureKind::Liveness) {
         let judged =
             panics::catch_with_place(|| decide_history(&mut outcome, schedule, &invariants));
         let judged = judged.unwrap_or_else(|panic| Some(Failure::of_caught_panic(panic)));

@@ -46,3 +46,16 @@ named_enum! {
         DamageFound => "damage-found",
     }
 }
+
+named_enum! {
+    /// A role that faults can aim at. Each step of a member that serves in it is a moment of this name.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+    #[cfg_attr(feature = "file-schemas", derive(schemars::JsonSchema))]
+    #[serde(rename_all = "kebab-case")]
+    pub enum Target {
+        /// The member that leads.
+        Leader => "leader",
+        /// A voter that follows a leader.
+        Follower => "follower",
+    }
+}

@@ -3,6 +3,8 @@
 use quorate_engine::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
+use super::MAX_DELAY;
+
 /// A client that repeatedly takes a lock or campaigns in an election.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -29,6 +31,18 @@ pub struct LockerPlan {
     /// The turns of the locker. After the last one it begins again with the first.
     #[serde(rename = "turn")]
     pub turns: Vec<Turn>,
+}
+
+impl LockerPlan {
+    pub(super) fn check(&self) -> Result<(), String> {
+        if self.turns.is_empty() {
+            return Err("it has no turns: give it one at least".to_owned());
+        }
+        if self.service.is_some_and(|service| service.unnoticed > MAX_DELAY) {
+            return Err(format!("its unnoticed_ns is too long: give at most {MAX_DELAY}"));
+        }
+        Ok(())
+    }
 }
 
 /// How a locker calls the Lock and Election services of the members.

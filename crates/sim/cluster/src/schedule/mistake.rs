@@ -6,7 +6,7 @@
 use std::fmt;
 
 /// Stands between the name of a scenario and that of its mistake.
-const SEPARATOR: char = '+';
+pub(super) const SEPARATOR: char = '+';
 
 /// A bug that the simulator plants around a member. The member's own code has no switch for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +22,10 @@ pub enum Mistake {
     TrustedClock,
     /// A candidate in a joint configuration needs no votes of the voters that leave.
     JointOnlyNew,
+    /// A leader commits an entry of an earlier term once a majority has it.
+    OldTermCommit,
+    /// A new leader changes the membership before it has committed an entry of its own term.
+    EarlyChange,
 }
 
 impl Mistake {
@@ -32,6 +36,8 @@ impl Mistake {
         Mistake::StaleRead,
         Mistake::TrustedClock,
         Mistake::JointOnlyNew,
+        Mistake::OldTermCommit,
+        Mistake::EarlyChange,
     ];
 
     /// The mistake with this name.
@@ -47,6 +53,8 @@ impl Mistake {
             Mistake::StaleRead => "stale-read",
             Mistake::TrustedClock => "trusted-clock",
             Mistake::JointOnlyNew => "joint-only-new",
+            Mistake::OldTermCommit => "old-term-commit",
+            Mistake::EarlyChange => "early-change",
         }
     }
 
@@ -59,6 +67,10 @@ impl Mistake {
             Mistake::TrustedClock => "A member times leases as if no clock could drift",
             Mistake::JointOnlyNew => {
                 "In a joint configuration, a candidate needs no votes of the voters that leave"
+            }
+            Mistake::OldTermCommit => "A leader commits an entry of an earlier term by counting",
+            Mistake::EarlyChange => {
+                "A leader changes the membership before it has committed an entry of its own term"
             }
         }
     }

@@ -8,7 +8,9 @@
 mod aftermath;
 mod aim;
 mod buffer_sizes;
+mod checks;
 mod cluster_config;
+mod costs;
 mod disk_delays;
 mod fault_trigger;
 #[cfg(test)]
@@ -24,6 +26,7 @@ mod quiet_cluster;
 pub(crate) mod steering;
 #[doc(hidden)]
 pub mod syntax;
+mod variant;
 mod work_per_step;
 
 mod auth;
@@ -42,10 +45,12 @@ pub use aim::{Aim, LastCopy};
 pub use auth::{AuthAction, Keys, Permits};
 pub use buffer_sizes::{Tuning, store_segment_bytes};
 pub use callers::{Asks, BudgetPlan, CallerPlan, PlannedCall};
+pub use checks::{Checks, Only};
 use cluster_config::MAX_DRIFT_PPM;
 pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
+pub use costs::{Costs, Regions};
 pub use disk_delays::{Delays, DiskDelays};
-pub use fault_trigger::Moment;
+pub use fault_trigger::{Moment, Target};
 pub use formats::Format;
 use holds::{HELD, STATES, held_input};
 pub use key::Key;
@@ -69,6 +74,8 @@ use serde::{Deserialize, Serialize};
 #[doc(hidden)]
 pub use steering::{Intervention, Steered};
 use syntax::Word;
+#[doc(hidden)]
+pub use variant::Variant;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 pub use work_per_step::StepsPlan;
 
@@ -99,6 +106,9 @@ pub struct Schedule {
     /// The component that the drills are of. Without one, a run has only drills of recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
+    /// The checks that the run does without.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub checks: Checks,
     /// The cluster and its limits.
     pub cluster: ClusterPlan,
     /// The phases of the run.
@@ -112,6 +122,12 @@ pub struct Schedule {
     /// The disks' speed without faults.
     #[serde(default)]
     pub disk: DiskConfig,
+    /// Where the members are. Without it they are all in one place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub regions: Option<Regions>,
+    /// What messages and writes cost. Without it their number and their size make no difference.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub costs: Option<Costs>,
     /// The delays of the members' disks, and their page cache.
     #[serde(default, skip_serializing_if = "is_default")]
     pub disk_delays: DiskDelays,
@@ -161,17 +177,18 @@ pub fn is_name(name: &str) -> bool {
 }
 
 /// The seed of a scenario's draws. A campaign gives all scenarios the same seeds, and they would
-/// otherwise draw the same lengths, delays and drills. A mistake changes no draw.
+/// otherwise draw the same lengths, delays and drills. A [variant](Variant) changes no draw.
 #[doc(hidden)]
 pub fn seed_of_scenario(scenario: &str, seed: Seed) -> Seed {
-    let (plain, _) = Mistake::split(scenario);
+    let plain = Variant::of(scenario).plain;
     Seed(Stream::new(NoiseSeed(seed.0), plain, 0, 0).next_u64())
 }
 
 /// Checks that a fault's moment and its kind of messages exist.
 fn check_names(fault: &ScheduledFault) -> Result<(), String> {
     let moment = fault.on.as_ref().map(|trigger| &*trigger.moment);
-    let moments = [&Moment::ALL.map(Moment::name)[..], &[HELD], &STATES.map(|it| it.0)].concat();
+    let (events, roles) = (Moment::ALL.map(Moment::name), Target::ALL.map(Target::name));
+    let moments = [&events[..], &roles, &[HELD], &STATES.map(|it| it.0)].concat();
     let problem = match (moment, &fault.fault) {
         (Some(moment), _) if !moments.contains(&moment) => {
             format!(
@@ -210,12 +227,8 @@ impl Schedule {
             let watches = watcher.watches.len();
             return Err(format!("a watcher has {watches} watches: at most 99 are possible"));
         }
-        if let Some(at) = self.lockers.iter().position(|locker| locker.turns.is_empty()) {
-            return Err(format!("locker {at} has no turns: give it one at least"));
-        }
-        let mut services = self.lockers.iter().filter_map(|locker| locker.service);
-        if services.any(|service| service.unnoticed > MAX_DELAY) {
-            return Err(format!("a locker's unnoticed_ns is too long: give at most {MAX_DELAY}"));
+        for (at, locker) in self.lockers.iter().enumerate() {
+            locker.check().map_err(|why| format!("locker {at}: {why}"))?;
         }
         self.callers.iter().try_for_each(|caller| caller.check(self.cluster.member_nodes()))?;
         self.budgets.map_or(Ok(()), BudgetPlan::check)?;
@@ -257,6 +270,8 @@ impl Schedule {
         }
         self.tunings.iter().try_for_each(Tuning::check)?;
         self.steps.map_or(Ok(()), StepsPlan::check)?;
+        self.regions.as_ref().map_or(Ok(()), Regions::check)?;
+        self.costs.map_or(Ok(()), Costs::check)?;
         self.disk_delays.check()?;
         self.aftermath.check(nodes)?;
         if let Some(Upgrade { node, .. }) = self.upgrades.iter().find(|it| it.node.0 >= nodes) {
@@ -321,7 +336,10 @@ impl Schedule {
         // A schedule does not list a drill's steps. They shrink once nothing else is left of it.
         let shrinks = self.faults.is_empty()
             && self.clients.iter().all(|client| client.operations.is_empty());
-        Drills::new(self.component.as_deref(), self.noise_seed.0, self.phases.drills, shrinks)
+        // Drills hold each component to this design's promises.
+        let count = if self.checks.only.is_some() { 0 } else { self.phases.drills };
+        Drills::new(self.component.as_deref(), self.noise_seed.0, count, shrinks)
+            .without(&self.checks.without)
     }
 
     /// Whether the contents of a disk may change by themselves, or be read wrongly.
@@ -335,11 +353,13 @@ impl Schedule {
             || self.aftermath.aim.as_ref().is_some_and(Aim::damages_disks)
     }
 
-    /// The longest time from sending a message to handling it; `None` if the network replays.
+    /// The longest time from sending a message to handling it; `None` if the network replays, or
+    /// messages may queue up.
     #[must_use]
     pub fn longest_message(&self) -> Option<Nanos> {
         let network = &self.network;
-        let mut longest = [network.base, network.jitter, network.tail, network.reorder]
+        let farthest = self.regions.as_ref().map_or(Nanos::ZERO, Regions::longest_delay);
+        let mut longest = [network.base, network.jitter, network.tail, network.reorder, farthest]
             .into_iter()
             .fold(Nanos::ZERO, Nanos::saturating_add);
         let mut replays = network.replay_ppm > 0;
@@ -371,7 +391,7 @@ impl Schedule {
             [slow_links.into_values().max(), holds.into_values().max()].into_iter().flatten();
         let longest =
             delays.fold(longest, Nanos::saturating_add).saturating_add(self.longest_pause());
-        (!replays).then_some(longest)
+        (!replays && self.costs.is_none()).then_some(longest)
     }
 
     /// The largest drift of any member's or spare's clock, in parts per million; `None` if a clock

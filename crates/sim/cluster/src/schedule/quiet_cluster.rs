@@ -3,8 +3,8 @@
 use quorate_engine::{DiskConfig, Nanos, NetworkConfig, Seed};
 
 use super::{
-    Aftermath, ClusterPlan, DiskDelays, Floors, Format, LimitsPlan, OperatorPlan, Phases, Schedule,
-    SnapshotPlan,
+    Aftermath, Checks, ClusterPlan, DiskDelays, Floors, Format, LimitsPlan, OperatorPlan, Phases,
+    Schedule, SnapshotPlan,
 };
 
 /// Enough for a dozen elections. Each intervention runs all of it again.
@@ -30,6 +30,7 @@ pub(super) fn without_entries(scenario: &str) -> Schedule {
         scenario: scenario.to_owned(),
         seed: Seed(1),
         component: None,
+        checks: Checks::default(),
         noise_seed: Seed(1),
         cluster: ClusterPlan {
             members: 3,
@@ -64,6 +65,8 @@ pub(super) fn without_entries(scenario: &str) -> Schedule {
         floors: Floors::default(),
         network: NetworkConfig::default(),
         disk: DiskConfig::default(),
+        regions: None,
+        costs: None,
         disk_delays: DiskDelays::default(),
         steps: None,
         aftermath: Aftermath::default(),

@@ -7,7 +7,7 @@
 use quorate_engine::{NodeId, ScheduledFault, WorldTime};
 use serde::{Deserialize, Serialize};
 
-use super::{OperatorAction, PlannedChange, PlannedOperation, Schedule};
+use super::{LockerPlan, OperatorAction, PlannedChange, PlannedOperation, Schedule};
 
 /// Each request has a client of its own, and the links between all nodes take memory.
 const MAX_INTERVENTIONS: usize = 200;
@@ -46,6 +46,15 @@ pub enum Intervention {
     Request(PlannedOperation),
     /// An action of the operator, as soon as that has finished the present one.
     Change(PlannedChange),
+    /// A new client asks one member for a change of the membership, once, and waits for nothing.
+    Proposal {
+        /// The member that is asked.
+        member: NodeId,
+        /// The change, and its time.
+        change: PlannedChange,
+    },
+    /// A new client that takes a lock.
+    Locker(LockerPlan),
 }
 
 impl Intervention {
@@ -54,7 +63,10 @@ impl Intervention {
         match self {
             Intervention::Fault(ScheduledFault { at, .. }) | Intervention::Drop { at, .. } => *at,
             Intervention::Request(request) => WorldTime::ZERO + request.think,
-            Intervention::Change(change) => WorldTime::ZERO + change.not_before,
+            Intervention::Change(change) | Intervention::Proposal { change, .. } => {
+                WorldTime::ZERO + change.not_before
+            }
+            Intervention::Locker(locker) => WorldTime::ZERO + locker.begin_at,
         }
     }
 
@@ -67,6 +79,10 @@ impl Intervention {
             }
             Intervention::Request(request) => format!("ask {}: {}", request.member, request.action),
             Intervention::Change(change) => format!("the operator: {}", change.action.in_words()),
+            Intervention::Proposal { member, change } => format!("ask {member}: {}", change.action),
+            Intervention::Locker(locker) => {
+                format!("ask {} for lock {}", locker.member, locker.name)
+            }
         }
     }
 
@@ -92,6 +108,18 @@ impl Intervention {
             Intervention::Drop { from, to, .. } => (vec![*from, *to], nodes),
             Intervention::Request(request) => (vec![request.member], members),
             Intervention::Change(change) => (change.action.members(), members),
+            Intervention::Proposal { change: PlannedChange { action, .. }, .. }
+                if action.changes().is_empty() && *action != OperatorAction::Leave =>
+            {
+                return Err("that changes no membership: leave it to the operator".to_owned());
+            }
+            Intervention::Proposal { member, change } => {
+                ([vec![*member], change.action.members()].concat(), members)
+            }
+            Intervention::Locker(locker) => {
+                locker.check()?;
+                (vec![locker.member], members)
+            }
         };
         match named.into_iter().find(|node| node.index() >= limit) {
             Some(node) => Err(format!("there is no {node}: name one of n0 to n{}", limit - 1)),

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use quorate_raft::{Change, ChangeError, Configuration, MembershipChange, NodeId, Transition};
 
 use quorate_drill_kit::Drill;
+use quorate_spec::quorum::{self, Tally};
 
 pub fn votes(group: &Configuration, id: NodeId) -> bool {
     group.voters.contains(&id) || group.outgoing.contains(&id)
@@ -16,13 +17,16 @@ pub fn members(group: &Configuration) -> BTreeSet<NodeId> {
     group.voters.iter().chain(&group.outgoing).chain(&group.learners).copied().collect()
 }
 
+fn tally(voters: &[NodeId], counts: &dyn Fn(NodeId) -> bool) -> Tally {
+    Tally::of(voters.iter().copied(), counts)
+}
+
 pub fn is_majority(voters: &[NodeId], counts: &dyn Fn(NodeId) -> bool) -> bool {
-    voters.iter().filter(|id| counts(**id)).count() * 2 > voters.len()
+    tally(voters, counts).is_majority()
 }
 
 pub fn is_quorum(group: &Configuration, counts: &dyn Fn(NodeId) -> bool) -> bool {
-    is_majority(&group.voters, counts)
-        && (group.outgoing.is_empty() || is_majority(&group.outgoing, counts))
+    quorum::is_quorum(tally(&group.voters, counts), tally(&group.outgoing, counts))
 }
 
 /// The group after a change, or why there is none.

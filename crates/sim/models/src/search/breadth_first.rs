@@ -14,7 +14,8 @@ pub(super) fn run<M: Model>(request: &Request, model: &M, options: &RunOptions) 
     let mut broken: Vec<Option<usize>> = vec![None; model.always().len()];
     let mut reached: Vec<Option<(usize, usize)>> = vec![None; model.marks().len()];
     let mut reached_marks = 0;
-    bits(model.violations(&initial)).for_each(|property| broken[property] = Some(0));
+    let checked = options.checked_among(&model.always());
+    bits(model.violations(&initial) & checked).for_each(|property| broken[property] = Some(0));
     let mut next = Vec::new();
     let (mut states, mut expanded) = (1, 0);
     // The end of the current depth's states.
@@ -36,7 +37,7 @@ pub(super) fn run<M: Model>(request: &Request, model: &M, options: &RunOptions) 
             reached_marks |= marks;
             bits(marks).for_each(|mark| reached[mark] = Some((expanded, at)));
             if is_new {
-                for property in bits(model.violations(&after)) {
+                for property in bits(model.violations(&after) & checked) {
                     broken[property].get_or_insert(at);
                 }
             }

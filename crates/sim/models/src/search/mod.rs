@@ -79,10 +79,12 @@ pub(crate) trait Model: Sized + Send + Sync + 'static {
 /// Searches all of `model`'s space, or walks through it at random, until a property fails or a
 /// limit of `options` ends it.
 pub(crate) fn run<M: Model>(request: &Request, model: M, options: &RunOptions) -> Report {
-    match options.walk {
+    let mut report = match options.walk {
         Some(seed) => random_walk::run(request, model, seed, options),
         None => breadth_first::run(request, &model, options),
-    }
+    };
+    report.properties.retain(|property| options.checks(property.name));
+    report
 }
 
 /// Takes the steps with these descriptions, as long as they are possible.
@@ -124,7 +126,7 @@ fn is_stopped(options: &RunOptions, expanded: u64) -> bool {
 }
 
 /// The positions of the bits that are set.
-fn bits(set: u32) -> impl Iterator<Item = usize> {
+pub(crate) fn bits(set: u32) -> impl Iterator<Item = usize> {
     (0..u32::BITS as usize).filter(move |bit| set >> bit & 1 == 1)
 }
 

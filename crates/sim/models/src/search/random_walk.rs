@@ -29,6 +29,7 @@ pub(super) fn run<M: Model>(
         violated: vec![None; model.always().len()],
         reached: vec![None; model.marks().len()],
     };
+    let checked = options.checked_among(&model.always());
     let (mut states, mut walks, mut depth) = (0, 0, 0);
     'walks: loop {
         model.release_memory();
@@ -52,10 +53,10 @@ pub(super) fn run<M: Model>(
                 found.reached[mark].get_or_insert_with(|| trail(&model, &steps, &after));
             }
             state = after;
-            let broken = model.violations(&state);
+            let broken = model.violations(&state) & checked;
             if broken != 0 {
                 let (steps, state) = shorten(&model, steps, broken);
-                for property in bits(model.violations(&state)) {
+                for property in bits(model.violations(&state) & checked) {
                     found.violated[property] = Some(trail(&model, &steps, &state));
                 }
                 break 'walks;

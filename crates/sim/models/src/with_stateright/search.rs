@@ -191,7 +191,8 @@ struct MonitoredModel<M: Model> {
 
 impl<M: Model> MonitoredModel<M> {
     fn new(model: M, options: &RunOptions) -> MonitoredModel<M> {
-        let properties = model.properties();
+        let mut properties = model.properties();
+        properties.retain(|property| options.checks(property.name));
         assert!(
             properties.len() <= Self::CONDITIONS.len(),
             "a model of {} properties needs more rows in CONDITIONS",

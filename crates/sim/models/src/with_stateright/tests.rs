@@ -1,13 +1,22 @@
 //! Stateright and our own search find the same states.
 
-use stateright::{Checker, Model as _};
-
-use super::explorer::ExplorerModel;
 use crate::raft_implementation::per_message_model::Core;
+use crate::report::{Report, Verdict};
 use crate::run_options::{Request, RunOptions};
 use crate::search::{self, Model};
 use crate::size_parameter::Parameter;
 use crate::{atomic_spec, message_spec};
+
+/// Each property, with the length of the path to it, or else its verdict.
+fn lengths(report: &Report) -> Vec<(&'static str, Result<usize, Verdict>)> {
+    let length = |verdict: &Verdict| match verdict {
+        Verdict::Violated { counterexample: trail } | Verdict::Reached { example: trail } => {
+            Ok(trail.steps.len())
+        }
+        other => Err(other.clone()),
+    };
+    report.properties.iter().map(|property| (property.name, length(&property.verdict))).collect()
+}
 
 fn compare_states<M: Model>(
     build: fn(&Request) -> M,
@@ -16,10 +25,9 @@ fn compare_states<M: Model>(
 ) {
     let request = Request { model, sizes: sizes.iter().copied().collect(), mistake: None };
     let ours = search::run(&request, build(&request), &RunOptions::default());
-    let theirs = ExplorerModel::new(build(&request)).checker().spawn_bfs().join();
-    theirs.assert_properties();
-    let counts = (theirs.state_count() as u64, theirs.unique_state_count() as u64);
-    assert_eq!((ours.states, ours.unique_states), counts, "{model}");
+    let theirs = super::run(&request, build, &RunOptions::default());
+    assert_eq!((ours.states, ours.unique_states), (theirs.states, theirs.unique_states), "{model}");
+    assert_eq!(lengths(&ours), lengths(&theirs), "{model}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_member::{Attributes, Error, KnownMember, MembersRequest, Version};
 use quorate_raft::{Configuration, NodeId};
+use quorate_spec::quorum::majority;
 
 use super::require;
 
@@ -37,7 +38,9 @@ impl Members {
         let Configuration { voters, learners, .. } = &self.configuration;
         let has_started = |id: &NodeId| !self.known[id].attributes.name.is_empty();
         let started = voters.iter().filter(|id| has_started(id)).count();
-        let keeps_quorum = |started, voters| require(started * 2 > voters, Error::NotEnoughStarted);
+        let keeps_quorum = |started: usize, voters: usize| {
+            require(started as u32 >= majority(voters as u32), Error::NotEnoughStarted)
+        };
         let member = |id| self.known.get(id).cloned().ok_or(Error::MemberNotFound);
         match request {
             MembersRequest::List => {}

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_spec::quorum::Tally;
+
 use super::observation::{Group, Servers};
 use crate::evaluation::{Element, Sizes};
 
@@ -55,8 +57,8 @@ pub(super) fn meaning(name: &str) -> Meaning {
         "joint" => |values, at| (values.group(at[0]).outgoing != 0).into(),
         "member" => |values, at| (values.sets[at[1]] >> at[0] & 1 == 1).into(),
         "majority" => |values, at| {
-            let all = values.sets[at[1]];
-            ((values.sets[at[0]] & all).count_ones() * 2 > all.count_ones()).into()
+            let (agreeing, voters) = (values.sets[at[0]], values.sets[at[1]]);
+            Tally::of_bits(voters, agreeing).is_majority().into()
         },
         "near" => |values, at| ((values.sets[at[0]] ^ values.sets[at[1]]).count_ones() <= 1).into(),
         _ => panic!("'{name}' has no meaning"),

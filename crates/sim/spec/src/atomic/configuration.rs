@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::Range;
 
 use super::state::MAX_SERVERS;
+use crate::quorum::{Tally, is_quorum};
 
 /// A set of servers, a bit for each.
 pub type Servers = u8;
@@ -43,8 +44,11 @@ impl Group {
     /// Whether these servers are a quorum.
     #[must_use]
     pub const fn has_quorum(self, servers: Servers) -> bool {
-        has_majority(self.voters, servers)
-            && (!self.is_joint() || has_majority(self.outgoing, servers))
+        let agreeing = servers as u64;
+        is_quorum(
+            Tally::of_bits(self.voters as u64, agreeing),
+            Tally::of_bits(self.outgoing as u64, agreeing),
+        )
     }
 
     /// The minimal quorums that include `server`: none of their other members can be left out.
@@ -98,8 +102,4 @@ pub(crate) fn interchangeable_runs(groups: &[Group], servers: usize) -> Vec<Rang
     }
     runs.retain(|run| run.len() > 1);
     runs
-}
-
-const fn has_majority(voters: Servers, servers: Servers) -> bool {
-    (voters & servers).count_ones() * 2 > voters.count_ones()
 }

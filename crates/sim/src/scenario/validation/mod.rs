@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 
 use quorate_sim_cluster::component_names;
 
+use super::questions::{CostsSpec, RegionsSpec};
 use super::toml_tables::Spec;
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
@@ -31,6 +32,8 @@ pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_steps(spec)?;
     check_component(spec)?;
     check_aim(spec)?;
+    spec.regions.as_ref().map_or(Ok(()), RegionsSpec::check)?;
+    spec.costs.as_ref().map_or(Ok(()), CostsSpec::check)?;
     workloads::check_auth(spec)?;
     workloads::check_watchers(spec)?;
     workloads::check_lockers(spec)?;

@@ -47,6 +47,7 @@ fn quiet() -> Schedule {
     Schedule {
         format: Format::PRESENT,
         component: None,
+        checks: Default::default(),
         scenario: "quiet".to_owned(),
         seed: Seed(1),
         noise_seed: Seed(1),
@@ -83,6 +84,8 @@ fn quiet() -> Schedule {
         floors: Floors { commits: 50, elections: 1, operations: 100, operations_after_heal: 1 },
         network: NetworkConfig::default(),
         disk: DiskConfig::default(),
+        regions: None,
+        costs: None,
         disk_delays: DiskDelays::default(),
         steps: None,
         aftermath: Aftermath::default(),

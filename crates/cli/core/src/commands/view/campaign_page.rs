@@ -11,11 +11,13 @@ use quorate_base::user_text::shell_path;
 use quorate_engine::campaign::{Finding, Mark, MarkKind, Record, ScenarioReport, Search, Tally};
 
 use super::html::{document, link_to_failure};
-use super::{assurance_section, calls_section, coverage_section, line_chart};
+use super::{assurance_section, calls_section, coverage_section, figures_section, plots};
 use crate::campaign::coverage::Covered;
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
-pub(super) fn page(record: &Record, from: &Path) -> String {
+///
+/// `measured` has the campaigns whose measurements it plots, this one among them.
+pub(super) fn page(record: &Record, measured: &[(Option<String>, &Record)], from: &Path) -> String {
     let report = &record.report;
     let total = report.total();
     let simulated = RoundedNanos(u64::try_from(total.virtual_ns).unwrap_or(u64::MAX));
@@ -29,6 +31,7 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         }
         @for finding in &report.failures { (failure(finding, from)) }
         (assurance_section::render(&record.assurance))
+        (figures_section::render(measured))
         @for (scenario, search) in &record.searches {
             (calls_section::render(scenario, search.calls()))
         }
@@ -46,7 +49,8 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         (faults(&total, report.failed()))
         (pace(&report.pace))
     };
-    document("a campaign", coverage_section::STYLE, &body)
+    let style = [coverage_section::STYLE, figures_section::STYLE, plots::STYLE].concat();
+    document("a campaign", &style, &body)
 }
 
 fn failure(finding: &Finding, from: &Path) -> Markup {
@@ -141,7 +145,7 @@ fn discoveries(scenario: &str, runs: u64, search: &Search) -> Markup {
             ". While the line rises, more runs will test more. "
             "It falls where numbers have turned out to be counters."
         }
-        (line_chart::render("runs", "features", &Vec::from_iter(points)))
+        (plots::line("runs", "features", &Vec::from_iter(points)))
     }
 }
 
@@ -160,7 +164,7 @@ fn pace(pace: &[(u64, u64)]) -> Markup {
         @if let Some((end, _)) = pace.last() {
             h2 { "Speed" }
             p { (format!("Runs per second of real time, over {}; {fastest:.1} at most.", RoundedNanos(*end))) }
-            (line_chart::render("seconds of real time", "runs per second", &speeds))
+            (plots::line("seconds of real time", "runs per second", &speeds))
         }
     }
 }

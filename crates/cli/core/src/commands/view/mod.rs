@@ -4,8 +4,9 @@ mod assurance_section;
 mod calls_section;
 mod campaign_page;
 mod coverage_section;
+mod figures_section;
 pub(super) mod html;
-mod line_chart;
+mod plots;
 pub(super) mod sweep_page;
 
 use std::net::SocketAddr;
@@ -33,6 +34,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate view out/swarm-42                       a failing seed, with each member's state
   quorate view out                                a whole campaign
+  quorate view before --beside after              the measurements of two campaigns
   quorate view store/latest/history.edn           what Jepsen wrote, as page.html
   quorate view history.jsonl --out failure.html";
 
@@ -43,6 +45,9 @@ pub struct ViewArgs {
     /// campaign
     #[arg(value_name = "FILE|DIR")]
     run: PathBuf,
+    /// Plot the measurements of this campaign of 'quorate sim' too; may be repeated
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["serve", "kind"])]
+    beside: Vec<PathBuf>,
     /// The format of the history [default: recognized by its content]
     #[arg(long, value_enum, value_name = "FORMAT")]
     #[arg(help_heading = "If a history is not recognized")]
@@ -107,6 +112,24 @@ fn lcov_of(record: &Record, file: &Path) -> Result<String, Error> {
     Ok(lcov::format(&covered))
 }
 
+fn measured_campaign(folder: &Path) -> Result<Record, Error> {
+    let record = Record::read(&Record::find(folder)?)?;
+    if record.subject() != "sim" || record.findings.is_empty() {
+        let what = format!("{}: this campaign has no measurements to compare", folder.display());
+        return Err(Error::with_remedy(what, format!("run one with: {} sim --out DIR", quorate())));
+    }
+    Ok(record)
+}
+
+fn page_beside(record: &Record, args: &ViewArgs, from: &Path) -> Result<String, Error> {
+    let others: Vec<Record> =
+        args.beside.iter().map(|it| measured_campaign(it)).collect::<Result<_, _>>()?;
+    let label = |folder: &PathBuf| (!others.is_empty()).then(|| folder.display().to_string());
+    let labels = [&args.run].into_iter().chain(&args.beside).map(label);
+    let all = Vec::from_iter(labels.zip([record].into_iter().chain(&others)));
+    Ok(campaign_page::page(record, &all, from))
+}
+
 pub(crate) fn run(
     args: &ViewArgs,
     step_through: StepThrough,
@@ -124,6 +147,9 @@ pub(crate) fn run(
     };
     let out = args.out.as_deref().unwrap_or(Path::new(usual));
     let history = run.join("history.jsonl");
+    if !args.beside.is_empty() {
+        measured_campaign(run)?;
+    }
     if !history.is_file()
         && run.is_dir()
         && let Ok(file) = Record::find(run)
@@ -135,7 +161,7 @@ pub(crate) fn run(
             (_, Some(grid)) => {
                 sweep_page::page(&grid, &record.assurance, &record.report.failures, from)
             }
-            (_, None) => campaign_page::page(&record, from),
+            (_, None) => page_beside(&record, args, from)?,
         };
         write(&file, out, text.as_bytes(), output)?;
         return Ok(Exit::Success);

@@ -180,6 +180,11 @@ impl LockerNode {
         }
     }
 
+    /// Whether the locker takes the lock for its own.
+    pub(crate) fn is_holding(&self) -> bool {
+        matches!(self.state, TurnState::Holding(_))
+    }
+
     fn plan(&self) -> &LockerPlan {
         &self.schedule.lockers[self.index]
     }

@@ -29,6 +29,7 @@ use super::call_history::CallHistory;
 use super::calls::{CALLS_TIMER, CallId, CallInput, Calls, CallsStep};
 use super::coverage_marks::Milestones;
 use super::member_disk::{MemberDisk, is_housekeeping, is_read_timer};
+use super::member_network::MemberNetwork;
 use super::message::{Io, Message, mark_if};
 use super::renewal_streams::{RenewalStreams, renewed_by};
 use super::watch_streams::Streams;
@@ -48,6 +49,7 @@ const COMPACTION_PAUSE: Nanos = Nanos::from_millis(20);
 pub(crate) struct MemberNode {
     pub(crate) member: Member,
     pub(crate) disk: MemberDisk,
+    network: MemberNetwork,
     /// The member's activity in the last step.
     pub(crate) activity: Activity,
     pending: BTreeMap<RequestToken, PendingRequest>,
@@ -58,6 +60,8 @@ pub(crate) struct MemberNode {
     pub(crate) call_history: CallHistory,
     /// The last index acknowledged to any client before the member's first input.
     acknowledged_at_start: Option<LogIndex>,
+    /// Whether any client has had an answer. No fault is aimed at a role before that.
+    has_cluster_served: bool,
     next_token: u64,
     milestones: Milestones,
     pub(crate) monitor: Monitor,
@@ -152,6 +156,7 @@ impl MemberNode {
             milestones: Milestones::of(&member),
             monitor: Monitor::new(settings, now),
             disk: MemberDisk::new(schedule, io),
+            network: MemberNetwork::new(schedule),
             member,
             activity: Activity {
                 recovery: Some(Box::new(report.clone())),
@@ -166,6 +171,7 @@ impl MemberNode {
             calls,
             call_history: CallHistory::default(),
             acknowledged_at_start: None,
+            has_cluster_served: false,
             next_token: 0,
             schedule: Arc::clone(schedule),
             steps: schedule.steps,
@@ -208,7 +214,9 @@ impl MemberNode {
         io: &mut Io<'_>,
     ) {
         self.activity.clear();
+        self.network.begin_step(matches!(input, Input::Message { .. }));
         self.acknowledged_at_start.get_or_insert(acknowledged);
+        self.has_cluster_served = acknowledged > LogIndex::ZERO;
         let now = to_time(io.now());
         let input = match input {
             Input::Timer(CALLS_TIMER) => {
@@ -237,7 +245,10 @@ impl MemberNode {
             self.read_clock(now);
         }
         let input = match input {
-            Input::Message { message: Message::Peer(message), .. } => {
+            Input::Message { message: Message::Peer(mut message), .. } => {
+                if self.mistake == Some(Mistake::OldTermCommit) {
+                    planted_mistakes::count_old_entries(&mut message, &self.member);
+                }
                 if let PeerMessage::Raft { message, .. } = &message {
                     let from = to_node(message.from).0;
                     let (message, detail) = raft_to_spec_messages::to_trace(message);
@@ -272,6 +283,11 @@ impl MemberNode {
                 MemberInput::Disk { batch: BatchId(token), result }
             }
         };
+        if self.mistake == Some(Mistake::EarlyChange) {
+            for reply in planted_mistakes::forge_first_commit(&input, &self.member) {
+                self.step(now, MemberInput::Peer(reply), io);
+            }
+        }
         self.step(now, input, io);
         self.end_step(io);
     }
@@ -390,11 +406,16 @@ impl MemberNode {
             self.activity.waits = waits;
         }
         self.activity.work += self.member.work_done() - before;
-        let Some(steps) = self.steps else { return };
-        io.work_for(Nanos::from_nanos(self.activity.work * u64::from(steps.unit_ns)));
+        let Some(time) = self.time_of_work() else { return };
+        io.work_for(time);
         if self.member.store().is_in_long_write() {
             io.mark("deleted-in-steps");
         }
+    }
+
+    /// How long the work of the present step takes, if work takes time.
+    fn time_of_work(&self) -> Option<Nanos> {
+        self.steps.map(|steps| Nanos::from_nanos(self.activity.work * u64::from(steps.unit_ns)))
     }
 
     /// The time until the next step of long work.
@@ -426,7 +447,7 @@ impl MemberNode {
                         io.send(io.node(), Message::Peer(vote));
                         continue;
                     }
-                    io.send(to_node(message.to()), Message::Peer(message));
+                    self.network.send(to_node(message.to()), Message::Peer(message), io);
                 }
                 Output::Reply { token, result } => {
                     let pending =
@@ -440,10 +461,8 @@ impl MemberNode {
                     let PendingRequest { origin, call, .. } = pending;
                     match origin {
                         Origin::Client(client, id) => {
-                            io.send(
-                                client,
-                                Message::Reply { id, result: Box::new(result.clone()) },
-                            );
+                            let reply = Message::Reply { id, result: Box::new(result.clone()) };
+                            self.network.send(client, reply, io);
                         }
                         Origin::Call(id) => {
                             self.call_history.note_answer(token, &call.request, &result);
@@ -501,6 +520,12 @@ impl MemberNode {
                     io.halt();
                 }
             }
+        }
+        if self.network.spent() > Nanos::ZERO {
+            io.work_for(self.time_of_work().unwrap_or_default() + self.network.spent());
+        }
+        if is_moment_awaited && self.has_cluster_served {
+            fault_triggers::of_role(&self.member, io);
         }
         self.calls.follow(&mut self.member, io);
         self.monitor.check(&self.member);

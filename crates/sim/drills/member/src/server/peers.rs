@@ -11,6 +11,7 @@ use quorate_member::{
     Standing,
 };
 use quorate_raft::{LogIndex, NodeId};
+use quorate_spec::quorum::Tally;
 
 use crate::harness::{Cluster, attributes_of, await_agreement, check_outputs, id_of, node_of};
 
@@ -224,9 +225,7 @@ impl Peers {
     /// An added voter counts, since the drill starts it at once.
     fn keeps_quorum(&self, after: &MemberList) -> bool {
         let voters = after.values().filter(|member| !member.is_learner);
-        let running =
-            voters.clone().filter(|it| !self.list.contains_key(&it.id) || self.runs(it.id));
-        running.count() > voters.count() / 2
+        Tally::of(voters, |it| !self.list.contains_key(&it.id) || self.runs(it.id)).is_majority()
     }
 
     fn runs(&self, id: NodeId) -> bool {

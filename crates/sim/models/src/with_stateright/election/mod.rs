@@ -144,7 +144,7 @@ impl Election {
 
     /// The number of servers in a majority.
     fn quorum(&self) -> u32 {
-        u32::from(self.servers / 2 + 1)
+        quorate_spec::quorum::majority(self.servers.into())
     }
 }
 

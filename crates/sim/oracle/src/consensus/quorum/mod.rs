@@ -1,8 +1,8 @@
 //! Raft configurations ("groups") and their quorums, implemented independently for the checks.
 //!
 //! A checker that shared raft's configurations would share their mistakes. So this module reads
-//! changes from the entries' payloads. It keeps sets of members as bits, and counts every majority
-//! itself.
+//! changes from the entries' payloads. It keeps sets of members as bits, and takes its quorums from
+//! the specification.
 
 use std::fmt;
 use std::iter::successors;
@@ -11,6 +11,7 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_proto::raftpb::{ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use quorate_raft::{Configuration, NodeId as RaftId};
+use quorate_spec::quorum::{Tally, is_quorum, majority};
 use quorate_trace::Entity;
 use quorate_world::NodeId;
 
@@ -97,9 +98,9 @@ impl Members {
         }
     }
 
-    /// Whether more than half of these members are in `some`.
-    fn majority_in(self, some: Members) -> bool {
-        2 * self.and(some).count() > self.count()
+    /// How many of these members are in `some`.
+    fn tally(self, some: Members) -> Tally {
+        Tally { agreeing: self.and(some).count(), voters: self.count() }
     }
 
     fn of(ids: &[RaftId]) -> Members {
@@ -210,7 +211,7 @@ impl Group {
 
     /// Whether `some` are a quorum. An empty group has none.
     pub fn has_quorum(self, some: Members) -> bool {
-        self.voters.majority_in(some) && (!self.is_joint() || self.outgoing.majority_in(some))
+        is_quorum(self.voters.tally(some), self.outgoing.tally(some))
     }
 }
 
@@ -222,7 +223,7 @@ pub fn can_be_disjoint(one: (Group, Members), other: (Group, Members)) -> bool {
     // The votes that each majority still lacks once both sides have their uncontested members.
     let sure = [mine, mine, theirs, theirs].map(|side| side.without(contested));
     let missing = std::array::from_fn(|half| {
-        let needed = if halves[half].is_empty() { 0 } else { halves[half].count() / 2 + 1 };
+        let needed = if halves[half].is_empty() { 0 } else { majority(halves[half].count()) };
         needed.saturating_sub(halves[half].and(sure[half]).count())
     });
     if one.0.is_empty() || other.0.is_empty() {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::exchange::Exchange;
 use super::message::{Body, End, Message};
 use super::{BrokenRule, ServerEvent, ServerId, diverges};
+use crate::quorum::{Tally, is_quorum};
 
 /// The role of a server in its term. During PreVote a server counts as a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,10 +38,8 @@ pub struct Voters {
 
 impl Group for Voters {
     fn has_quorum(&self, agrees: &dyn Fn(ServerId) -> bool) -> bool {
-        let majority = |voters: &[ServerId]| {
-            voters.iter().filter(|voter| agrees(**voter)).count() * 2 > voters.len()
-        };
-        majority(&self.voters) && (self.outgoing.is_empty() || majority(&self.outgoing))
+        let tally = |voters: &[ServerId]| Tally::of(voters.iter().copied(), agrees);
+        is_quorum(tally(&self.voters), tally(&self.outgoing))
     }
 }
 

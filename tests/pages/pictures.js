@@ -6,6 +6,7 @@ const { execFileSync, spawnSync } = require("node:child_process");
 const fs = require("node:fs");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
+const { compareFailovers } = require("./figures.js");
 const { findDoubleCharge } = require("./shop.js");
 const { provokeStaleRead, withServer } = require("./steer.js");
 
@@ -14,7 +15,7 @@ const { provokeStaleRead, withServer } = require("./steer.js");
 const IMAGES = path.join(__dirname, "../../docs/images");
 // Little wider than the text of the README and of the book, so that the letters stay legible there.
 const WIDTH = 1100;
-const GROUPS = { concepts, tutorial, shop, sim };
+const GROUPS = { concepts, tutorial, shop, sim, questions };
 
 const program = path.resolve(process.argv[2]);
 const work = path.resolve(process.argv[3]);
@@ -76,6 +77,23 @@ async function sim(page) {
     await page.getByRole("button", { name: "to the violation" }).click();
     await shoot(page, "steer.png");
   });
+}
+
+/**
+ * The answers of the guides to stories and measurements.
+ * @param {Page} page
+ */
+async function questions(page) {
+  const root = path.join(__dirname, "../..");
+  const env = { ...process.env, QUORATE_OUT: path.join(work, "stories") };
+  execFileSync("cargo", ["test", "--locked", "--test", "stories", "minority"], { cwd: root, env });
+  await load(page, path.join(work, "stories/minority-1"), 560);
+  // The new leader has committed its write, and the partition still lasts.
+  while (!(await page.isVisible(".entry.committed:has-text('k1')"))) await page.keyboard.press("ArrowDown");
+  await shoot(page, "story.png");
+
+  await page.goto(compareFailovers(program, work, 10));
+  await page.locator("h3:has-text('Outage') + svg, h3:has-text('Outage') + * svg").first().screenshot({ path: path.join(IMAGES, "failover.png") });
 }
 
 /**

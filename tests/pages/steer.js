@@ -71,6 +71,7 @@ async function steer(program, folder, open) {
     assert.match(await page.textContent("#headline"), /^a read of k0 /);
     assert.match(await page.textContent(".operations .wrong"), /get k0 → k0 = v1 /, "it has read the first value");
     assert.equal(await page.locator(".network .cut").count(), 4, "the follower's links are drawn as cut");
+    assert.ok(await page.locator("#reasons").evaluate((it) => it.scrollHeight <= it.clientHeight), "no reason is clipped");
 
     await press(page, "save");
     const repro = (await page.textContent(".steering code")).split(" ").at(-1);
@@ -108,6 +109,80 @@ async function steer(program, folder, open) {
     for (let jumps = 0; jumps < 200 && !(await page.isVisible(".flag:text-is('joint')")); jumps++) await page.keyboard.press("ArrowDown");
     assert.match(await page.textContent(".logs"), /old n0 n1 n2 → new n1 n2 n3/, "both halves of a joint configuration show");
   });
+
+  await withServer(program, folder, [], async (url) => {
+    const page = await open(url);
+    await isReady(page);
+    await damageEachLog(page);
+    await clickQuickly(page);
+    await keepTheStep(page);
+  });
+  await withServer(program, folder, ["crash-loop", "--seed", "1"], (url) => editInTwoTabs(open, url));
+  await withServer(program, folder, ["crash-loop", "--seed", "1", "--mistake", "forgotten-vote"], async (url) => {
+    const page = await open(url);
+    await isReady(page);
+    await page.keyboard.press("End");
+    assert.ok(await page.getByRole("button", { name: "crash", exact: true }).isDisabled(), "nothing follows a violation");
+  });
+}
+
+/** @param {Page} page */
+async function damageEachLog(page) {
+  for (const member of ["n0", "n1", "n2"]) {
+    const step = await page.getByLabel("Step", { exact: true }).inputValue();
+    await page.getByLabel("Member", { exact: true }).selectOption(member);
+    await press(page, "damage log");
+    const row = page.locator(`.member[data-member]:has(.name:text-is('${member}'))`);
+    for (let jumps = 0; jumps < 200 && !(await row.locator(".flag:text-is('in doubt')").count()); jumps++) await page.keyboard.press("ArrowDown");
+    assert.ok(await row.locator(".entry.doubted").first().isVisible(), `${member} finds the damage`);
+    assert.doesNotMatch(await row.textContent(), /spare/);
+    await press(page, "undo");
+    await page.getByLabel("Step", { exact: true }).fill(step);
+  }
+}
+
+/** @param {Page} page */
+async function clickQuickly(page) {
+  await page.evaluate(() => {
+    const buttons = [...document.querySelectorAll("button")];
+    for (const name of ["pause", "put", "save"]) buttons.find((button) => button.textContent === name).click();
+  });
+  await page.waitForSelector("body[aria-busy=false]");
+  assert.equal(await page.locator(".done li").count(), 2, "no click is lost");
+  assert.match(await page.textContent(".steering output"), /^saved/);
+}
+
+/** @param {Page} page */
+async function keepTheStep(page) {
+  const duration = page.getByLabel("Duration");
+  await duration.click();
+  await page.keyboard.press("Escape");
+  const before = await page.textContent(".now");
+  await page.keyboard.press("ArrowDown");
+  const after = await page.textContent(".now");
+  assert.notEqual(after, before, "after a choice, the arrow keys step");
+  assert.equal(await duration.inputValue(), "1 s");
+  await page.waitForTimeout(300);
+  await page.reload();
+  await isReady(page);
+  assert.equal(await page.textContent(".now"), after, "a reload keeps the step");
+}
+
+/**
+ * @param {(url: string) => Promise<Page>} open
+ * @param {string} url
+ */
+async function editInTwoTabs(open, url) {
+  const tabs = [await open(url), await open(url)];
+  const planned = (/** @type {Page} */ page) => page.locator("details:has-text('Planned faults') li");
+  for (const page of tabs) await isReady(page);
+  for (const page of tabs) {
+    await page.click("text=Planned faults");
+    await planned(page).first().getByText("remove").click();
+    await page.waitForSelector("body[aria-busy=false]");
+  }
+  assert.match(await tabs[1].textContent(".steering output"), /has changed/, "the second tab is refused");
+  assert.deepEqual(await planned(tabs[1]).allTextContents(), await planned(tabs[0]).allTextContents(), "and catches up");
 }
 
 module.exports = { provokeStaleRead, steer, withServer };

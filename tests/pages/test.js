@@ -6,6 +6,7 @@ const fs = require("node:fs");
 const os = require("node:os");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
+const { followPoint } = require("./figures.js");
 const { findDoubleCharge } = require("./shop.js");
 const { steer } = require("./steer.js");
 const { followSweep } = require("./sweep.js");
@@ -133,7 +134,8 @@ async function searchBothRuns(page) {
   const open = async (url, viewport = { width: 1440, height: 900 }) => {
     const page = await browser.newPage({ viewport });
     page.on("pageerror", (error) => complaints.push(String(error)));
-    page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
+    // The page itself says why an edit was refused.
+    page.on("console", (message) => message.type() === "error" && !message.location().url.includes("/edit?") && complaints.push(message.text()));
     await page.goto(url);
     return page;
   };
@@ -222,11 +224,20 @@ async function searchBothRuns(page) {
   assert.ok((await page.isVisible(".failure")) && (await page.isHidden("text=All differences")), "and does without it");
 
   await followSweep(program, file("sweep"), open);
+  await followPoint(program, folder, open);
+
+  page = await view(path.join(__dirname, "../../histories/invalid/etcd-stale-read.jsonl"), "nanoseconds.html");
+  assert.match(await page.textContent("#forcing .wrong"), /^✗ client 2/, "of two answers that contradict each other, the later is wrong");
+  const drawing = () => page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => resolve(document.querySelector("canvas").toDataURL()))));
+  const whole = await drawing();
+  await page.keyboard.press("+");
+  assert.notEqual(await drawing(), whole, "a history of 60 ns can be zoomed");
 
   quorate("replay", "crash-loop", "--seed", "1", "--out", "run");
   page = await open("file://" + file("run/index.html"));
   await isReady(page);
   assert.ok(await page.isVisible(".role.leader"), "a run of the store opens on its cluster");
+  assert.equal(await page.textContent("#headline:visible"), "no violation");
   await page.click("#views >> text=Timeline");
   await page.mouse.move(700, (await page.locator("#canvas").boundingBox()).y + 34);
   assert.match(await page.textContent("#detail"), /^n0 · .* · term \d+ — log to/, "members have a lane");

@@ -51,7 +51,9 @@ fn parse_point(text: &str) -> Result<String, String> {
     spelling::meant(text, known.clone()).map(str::to_owned).ok_or_else(|| {
         match spelling::closest(text, known) {
             Some(close) => format!("there is no such coverage point; did you mean '{close}'?"),
-            None => "there is no such coverage point; --verbose lists them".to_owned(),
+            None => {
+                "there is no such coverage point; --verbose lists them, after the faults".to_owned()
+            }
         }
     })
 }

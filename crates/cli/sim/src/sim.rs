@@ -70,6 +70,10 @@ impl SimArgs {
         let shipped = Scenario::shipped_names().filter(|name| *name != "components" || has_drills);
         match &self.scenarios[..] {
             [] => shipped.map(|name| self.variant.name_of(name)).collect(),
+            named if self.variant.only.is_some() && named.iter().any(|it| it == "components") => {
+                let what = "'components' has only drills, which --only leaves out";
+                Err(Error::with_remedy(what, "leave out this scenario, or --only"))
+            }
             named => {
                 let variants =
                     |name: &String| self.questions.variants_of(&self.variant.name_of(name)?);

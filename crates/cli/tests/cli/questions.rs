@@ -76,6 +76,21 @@ fn a_check_that_is_left_out_reports_nothing() {
 }
 
 #[test]
+fn the_choice_of_checks_changes_no_run_and_is_saved_whole() {
+    let workdir = Workdir::new();
+    workdir.run("replay smoke --seed 2 --out all").expect_code(0);
+    let fewer = "smoke+checks.without=QuorumLog --without LogMatching --only answers";
+    workdir.run(&format!("replay {fewer} --seed 2 --out fewer")).expect_code(0);
+    let events = |run| {
+        let history = workdir.read(&format!("{run}/history.jsonl"));
+        Vec::from_iter(history.lines().skip(1).take(200).map(str::to_owned))
+    };
+    assert_eq!(events("all"), events("fewer"));
+    let saved = workdir.read("fewer/repro.toml");
+    assert!(saved.contains(r#"without = ["QuorumLog", "LogMatching"]"#), "{saved}");
+}
+
+#[test]
 fn a_model_goes_on_from_a_broken_rule_to_harm() {
     let workdir = Workdir::new();
     let report =
@@ -100,6 +115,7 @@ fn a_mistyped_question_is_refused_with_its_remedy() {
             "sim asked.toml --vary targets.crash=boss",
             "sim asked.toml --reached write-acknowleged",
             "sim asked.toml --without QuorumLogs",
+            "sim components --only harm",
             "model raft --without QuorumLogs",
             "view asked.toml --beside missing",
             "view asked.toml --serve",

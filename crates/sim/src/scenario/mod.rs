@@ -45,6 +45,8 @@ macro_rules! with_texts {
     };
 }
 
+/// A folder's name has 255 bytes at most, and a seed follows.
+const MAX_VARIANT_BYTES: usize = 200;
 /// The scenarios that come with the program, each with its file's text. The drills catch most
 /// mistakes soonest, so they come first.
 const SHIPPED: [(&str, &str); 23] = with_texts! {
@@ -192,8 +194,13 @@ impl Scenario {
         }
         let refusal =
             |what, remedy| ScenarioError::Setting { name: variant.to_string(), what, remedy };
-        if !is_name(&Variant { plain: &scenario.name, ..variant.clone() }.to_string()) {
+        let name = Variant { plain: &scenario.name, ..variant.clone() }.to_string();
+        if !is_name(&name) {
             return Err(refusal("a setting has a slash".into(), "write it into the file".into()));
+        }
+        if name.len() > MAX_VARIANT_BYTES {
+            let what = "these settings are too long for the name of a run's folder".into();
+            return Err(refusal(what, "write them into a scenario's file".into()));
         }
         let text = settings::apply(&text, variant)
             .map_err(|what| refusal(what, "name a field of docs/reference/scenario.md".into()))?;

@@ -15,9 +15,21 @@ pub(super) fn apply(text: &str, variant: &Variant<'_>) -> Result<String, String>
             let inner = table.entry(name).or_insert_with(|| Table::new().into());
             table = inner.as_table_mut().ok_or_else(|| format!("'{name}' is no table"))?;
         }
-        table.insert(field.to_owned(), parse(value));
+        let mut value = parse(value);
+        // As with `--without`, each further name adds to the others.
+        if let Some(earlier) = table.remove(field).filter(|_| *path == "checks.without") {
+            value = Value::Array([earlier, value].into_iter().flat_map(items).collect());
+        }
+        table.insert(field.to_owned(), value);
     }
     Ok(file.to_string())
+}
+
+fn items(value: Value) -> Vec<Value> {
+    match value {
+        Value::Array(items) => items,
+        single => vec![single],
+    }
 }
 
 /// A command line needs no quotes around a text, and no brackets around a list.

@@ -71,7 +71,8 @@ pub(crate) struct Spec {
     /// Places the members in regions. A client is beside the member that it asks.
     pub(crate) regions: Option<RegionsSpec>,
     /// Lets messages and writes take time by their number and their size. Without this table a
-    /// leader serves six followers as quickly as two.
+    /// leader serves six followers as quickly as two. With it, no disk is replaced, since a message
+    /// for the old one could come at any time.
     pub(crate) costs: Option<CostsSpec>,
     /// How wrong the members' clocks are between faults.
     #[serde(default)]

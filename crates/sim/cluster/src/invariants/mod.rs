@@ -72,7 +72,7 @@ use invariant_trait::{Context, Invariant, MemberStep};
 use quorate_engine::{Cause, FileKind, NoiseSeed, Step};
 use quorate_member::DiskQueue;
 use quorate_oracle::consensus::{
-    Breach, Checked, Judge, commit_current_term, committed_append_only, election_safety, ensure,
+    Breach, Checked, commit_current_term, committed_append_only, election_safety, ensure,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
     state_machine_safety,
 };
@@ -101,7 +101,7 @@ macro_rules! invariants {
 
         fn all($schedule: &Schedule, $members: usize) -> Box<dyn Invariant> {
             let all = |_: &Change<'_>, _: &ShadowCluster| Ok(());
-            $(let all = (all, Selected::new($invariant, &[$($file::NAME),+], &$schedule.checks));)*
+            $(let all = (all, Selected::new($invariant, &[$($file::NAME),+], $schedule));)*
             Box::new(all)
         }
     };
@@ -114,7 +114,7 @@ invariants! { |schedule, members|
     message_term_is_durable => message_term_is_durable::check;
     election_safety, leader_append_only, log_matching, leader_completeness, state_machine_safety,
         committed_append_only, monotonic_term_and_vote, monotonic_log, commit_current_term
-        => Judge::default();
+        => raft::generic_safety::GenericSafety::new(&schedule.checks);
     candidate_term_not_in_log => candidate_term_not_in_log::check;
     monotonic_match_index => monotonic_match_index::MonotonicMatch::new(members);
     committed_is_durable => committed_is_durable::check;

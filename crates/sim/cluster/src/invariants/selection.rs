@@ -1,5 +1,6 @@
 //! Tells harm from the rules of this design, and leaves out the invariants that a run does without.
 
+use quorate_engine::Fault;
 use quorate_oracle::consensus::{
     Checked, committed_append_only, election_safety, leader_completeness, state_machine_safety,
 };
@@ -11,8 +12,8 @@ use super::raft::snapshot_consistent;
 use super::reads::no_stale_reads;
 use super::shadow_logs::{Change, ShadowCluster};
 use super::store::{corruption_alarm, history_retention, stores_agree};
-use super::{disk, no_early_expiry, place_kept, reference_model, watch_prefix};
-use crate::schedule::{Checks, Only};
+use super::{RELY_ON_READ_LEASE, disk, no_early_expiry, place_kept, reference_model, watch_prefix};
+use crate::schedule::{Checks, Only, Schedule};
 
 /// What a user would lose by, whatever the design is. These say nothing of quorums. Each other
 /// invariant is a rule by which this design prevents them.
@@ -58,27 +59,41 @@ pub(crate) fn unless_waived(checks: &Checks, verdict: Checked) -> Checked {
 /// A value that checks some invariants, of which a run may need only some, or none.
 pub(super) struct Selected<I> {
     invariant: I,
-    /// If not, it is never called: once its rule is broken, it may be unable to follow the run.
-    is_needed: bool,
+    /// Whether any of its invariants is checked.
+    is_checked: bool,
+    /// A value whose rule is broken may be unable to follow the run, so it is called only if needed.
+    is_called: bool,
     checks: Checks,
 }
 
-impl<I> Selected<I> {
-    pub(super) fn new(invariant: I, names: &[&str], checks: &Checks) -> Selected<I> {
-        let is_needed = names.iter().any(|name| is_checked(checks, name));
-        Selected { invariant, is_needed, checks: checks.clone() }
+impl<I: Invariant> Selected<I> {
+    pub(super) fn new(invariant: I, names: &[&str], schedule: &Schedule) -> Selected<I> {
+        let is_kept = names == [no_stale_reads::NAME] && needs_stale_reads(schedule);
+        let checks = if is_kept { Checks::default() } else { schedule.checks.clone() };
+        let is_checked = names.iter().any(|name| is_checked(&checks, name));
+        // Clients draw their arguments from the model, so the run would be another one without it.
+        let is_called = is_checked || invariant.model().is_some();
+        Selected { invariant, is_checked, is_called, checks }
     }
 
     #[inline(always)]
     fn judge(&mut self, judge: impl FnOnce(&mut I) -> Checked) -> Checked {
-        if !self.is_needed {
+        if !self.is_called {
             return Ok(());
         }
-        match judge(&mut self.invariant) {
-            Ok(()) => Ok(()),
-            breach => unless_waived(&self.checks, breach),
-        }
+        judge(&mut self.invariant).or_else(|breach| {
+            self.is_called = self.is_checked;
+            unless_waived(&self.checks, Err(breach))
+        })
     }
+}
+
+/// A jump of a clock may void a read lease. The history cannot tell such a stale read from a bug, so
+/// an invariant has to see it first.
+fn needs_stale_reads(schedule: &Schedule) -> bool {
+    let jumps = schedule.faults.iter().any(|it| matches!(it.fault, Fault::ClockJump { .. }));
+    let is_seen = RELY_ON_READ_LEASE.iter().any(|name| is_checked(&schedule.checks, name));
+    schedule.cluster.lease.is_some() && jumps && !is_seen
 }
 
 impl<I: Invariant> Invariant for Selected<I> {

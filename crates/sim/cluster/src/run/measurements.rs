@@ -66,9 +66,15 @@ pub(crate) fn of(run: &Run, schedule: &Schedule) -> Measurements {
         values.insert(Measure::Throughput, vec![throughput as u64]);
         values.insert(Measure::Outage, Vec::from_iter(longest_outage(&served, end)));
         let Leadership { vacancies, elections, .. } = &run.leadership;
-        let vacancies = vacancies.iter().filter(|(since, _)| since.as_nanos() < end);
-        values.insert(Measure::Leaderless, vacancies.map(|(_, time)| time.as_nanos()).collect());
-        let later = elections.iter().skip(1).filter(|at| at.as_nanos() < end);
+        let vacancies =
+            Vec::from_iter(vacancies.iter().filter(|(since, _)| since.as_nanos() < end));
+        values.insert(
+            Measure::Leaderless,
+            vacancies.iter().map(|(_, time)| time.as_nanos()).collect(),
+        );
+        let last_filled = vacancies.last().map(|(since, time)| *since + *time);
+        let later =
+            elections.iter().skip(1).filter(|at| at.as_nanos() < end || Some(**at) == last_filled);
         values.insert(Measure::Elections, vec![later.count() as u64]);
     }
     let figures = values.into_iter().filter(|(_, all)| !all.is_empty());

@@ -320,10 +320,9 @@ impl Schedule {
             let replaces = matches!(planned.action, OperatorAction::ReplaceDisk(_));
             if replaces && self.longest_message().is_none() {
                 return Err(format!(
-                    "'{planned}' needs a network without replays, since a message of the member's \
-                     earlier incarnation may come at any time: set network.replay_ppm, and \
-                     replay_ppm of \
-                     all noise, to 0"
+                    "'{planned}' needs a network without replays and costs, since a message of the \
+                     member's earlier incarnation may come at any time: set network.replay_ppm, and \
+                     replay_ppm of all noise, to 0, and leave out costs"
                 ));
             }
         }

@@ -22,14 +22,15 @@ pub struct Variant<'a> {
 impl<'a> Variant<'a> {
     /// Takes a name apart.
     pub fn of(name: &'a str) -> Variant<'a> {
-        let (mut plain, mistake) = Mistake::split(name);
+        let (mut plain, mut mistake) = Mistake::split(name);
         let mut settings = Vec::new();
         // A path may have these signs too.
         while let Some((before, last)) = plain.rsplit_once(SEPARATOR)
             && let Some(setting) = last.split_once('=').filter(|_| !last.ends_with(".toml"))
         {
             settings.insert(0, setting);
-            plain = before;
+            (plain, mistake) =
+                if mistake.is_none() { Mistake::split(before) } else { (before, mistake) };
         }
         Variant { plain, settings, mistake }
     }
@@ -57,6 +58,7 @@ mod tests {
         assert_eq!(variant.settings, [("cluster.members", "7"), ("checks.only", "harm")]);
         assert_eq!(variant.mistake, Some(Mistake::StaleRead));
         assert_eq!(variant.to_string(), name);
+        assert_eq!(Variant::of("a+stale-read+b=1").to_string(), "a+b=1+stale-read");
         assert_eq!(Variant::of("a+b=c.toml").settings, []);
     }
 }

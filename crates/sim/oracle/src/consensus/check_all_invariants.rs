@@ -100,22 +100,28 @@ impl Judge {
         self.monotonic_term_and_vote.forget(node);
     }
 
-    /// `committed` is the log that any node had committed before this step.
-    pub fn check(&mut self, change: &Change<'_>, committed: &[Slot]) -> Checked {
-        self.monotonic_term_and_vote.check(change)?;
+    /// `committed` is the log that any node had committed before this step. Each verdict passes
+    /// `filter`, so that a breach which the caller waives hides no other.
+    pub fn check(
+        &mut self,
+        change: &Change<'_>,
+        committed: &[Slot],
+        filter: impl Fn(Checked) -> Checked,
+    ) -> Checked {
+        filter(self.monotonic_term_and_vote.check(change))?;
         if let Some(first) = change.first_changed {
-            leader_append_only::check(change, first)?;
-            monotonic_log::check(change, first)?;
-            self.log_matching.check(change, first)?;
+            filter(leader_append_only::check(change, first))?;
+            filter(monotonic_log::check(change, first))?;
+            filter(self.log_matching.check(change, first))?;
         }
-        committed_append_only::check(change)?;
+        filter(committed_append_only::check(change))?;
         if change.won() {
-            self.election_safety.check(change)?;
-            self.leader_completeness.check(change, committed)?;
+            filter(self.election_safety.check(change))?;
+            filter(self.leader_completeness.check(change, committed))?;
         }
-        state_machine_safety::check(change, committed)?;
+        filter(state_machine_safety::check(change, committed))?;
         if change.commit_advanced() {
-            commit_current_term::check(change)?;
+            filter(commit_current_term::check(change))?;
             self.leader_completeness.note_commit(change);
         }
         Ok(())

@@ -226,7 +226,7 @@ impl Consensus {
             granted: seen.granted,
             durable: seen.durable,
         };
-        self.judge.check(&change, &self.committed)?;
+        self.judge.check(&change, &self.committed, |verdict| verdict)?;
         let commit = seen.state.commit;
         let last = known.log.len();
         ensure(

@@ -6,10 +6,22 @@ use quorate_raft::Term;
 use quorate_spec::trace::Body;
 
 use crate::invariants::shadow_logs::{Change, GroupInForce, ShadowCluster, State, ballot};
-use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure};
+use crate::invariants::{Checked, ClusterEvent, Context, Invariant, ensure, unless_waived};
 use crate::nodes::to_node;
+use crate::schedule::Checks;
 
-impl Invariant for Judge {
+pub(crate) struct GenericSafety {
+    judge: Judge,
+    checks: Checks,
+}
+
+impl GenericSafety {
+    pub(crate) fn new(checks: &Checks) -> GenericSafety {
+        GenericSafety { judge: Judge::default(), checks: checks.clone() }
+    }
+}
+
+impl Invariant for GenericSafety {
     #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let replica = &shadow.members[change.member];
@@ -40,13 +52,13 @@ impl Invariant for Judge {
             granted: &granted,
             durable: Some(ballot(replica.durable_hard)),
         };
-        self.check(&change, &shadow.committed)
+        self.judge.check(&change, &shadow.committed, |verdict| unless_waived(&self.checks, verdict))
     }
 
     fn on(&mut self, event: ClusterEvent<'_>, run: &Context<'_>) -> Checked {
         match event {
             ClusterEvent::Replaced => {
-                self.forget(run.step.node);
+                self.judge.forget(run.step.node);
                 check_replacement(run.shadow, run.member())
             }
             ClusterEvent::End => {

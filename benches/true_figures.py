@@ -119,7 +119,7 @@ async def cluster(program: str, size: int, heartbeat: int, election: int, delay:
         for member in members:
             while not await ask(member, "kv/put", PUT, 1):
                 if time.monotonic() > deadline:
-                    raise SystemExit(f"a member does not serve; try it by hand: {member.process.args!r}")
+                    raise SystemExit(f"a member does not serve; to see why, run: {member.process.args!r}")
                 await asyncio.sleep(0.05)
         yield members
 
@@ -152,6 +152,8 @@ async def real_outage(program: str, size: int, election: int) -> float:
         leaders = [member for member, it in zip(members, statuses, strict=True) if it and it["leader"] == it["header"]["member_id"]]
         asyncio.get_running_loop().call_later(random.uniform(0.2, 0.3), leaders[0].process.kill)
         served = await put_for(0.5 + 3 * election / 1000, members, Workload(8, (0.01, 0.05), 0.02))
+    if not served:
+        raise SystemExit("no put was answered within the clients' timeout of 20 ms: use an idle machine, or a faster TMPDIR")
     answers = [answered for answered, _ in served] + [time.monotonic()]
     return max(later - earlier for earlier, later in pairwise(answers))
 

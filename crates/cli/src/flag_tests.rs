@@ -22,6 +22,7 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("memory", &["SIZE"], "the limit on memory"),
     ("mistake", &["NAME"], "a bug to plant"),
     ("model", &["MODEL"], "the workload of a history"),
+    ("only", &["KIND"], "the only kind of checks"),
     ("out", &["DIR", "FILE"], "where the result goes"),
     ("page", &["FILE"], "where a page about the failure goes"),
     ("prefix", &["P"], "the prefix of the clients' keys"),
@@ -31,6 +32,7 @@ const VOCABULARY: &[(&str, &[&str], &str)] = &[
     ("serve", &["ADDRESS"], "where a browser can step through states"),
     ("timeout", &["DURATION"], "the simulated time that a command may take"),
     ("verbose", &[], "the full summary"),
+    ("without", &["FEATURES", "NAME"], "what is left out"),
     ("workload", &["COMMAND", "NAME"], "what the clients do"),
 ];
 

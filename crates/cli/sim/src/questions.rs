@@ -39,6 +39,9 @@ pub(crate) struct QuestionArgs {
 fn parse_values(text: &str) -> Result<(String, String), String> {
     let is_word = |word: &str| !word.is_empty() && !word.contains('+');
     match text.split_once('=') {
+        Some((field, _)) if !field.contains('.') => {
+            Err("name the field with its table, as in cluster.members=3,5,7".to_owned())
+        }
         Some((field, values)) if is_word(field) && values.split(',').all(is_word) => {
             Ok((field.to_owned(), values.to_owned()))
         }

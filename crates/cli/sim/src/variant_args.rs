@@ -7,16 +7,19 @@ use quorate_cli_core::flag_value_parsers::one_of;
 use quorate_sim::find_check;
 use quorate_sim::schedule::{Checks, Mistake, Only, Variant};
 
+const HEADING: &str = "Checks of the store";
+
 #[derive(Debug, Args)]
 pub struct VariantArgs {
     /// Plant a classic bug in the store's simulated members, to see how a failure looks
     #[arg(long, value_name = "NAME", value_parser = mistake_parser())]
     mistake: Option<Mistake>,
     /// Judge the store only by this kind of checks, and not by the rules of its design
-    #[arg(long, value_name = "KIND", value_parser = only_parser(), hide_short_help = true)]
+    #[arg(long, value_name = "KIND", value_parser = only_parser(), help_heading = HEADING)]
+    #[arg(hide_short_help = true)]
     pub(crate) only: Option<Only>,
     /// Do not check the store's invariant of this name; may be repeated
-    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    #[arg(long, value_name = "NAME", help_heading = HEADING, hide_short_help = true)]
     pub(crate) without: Vec<String>,
 }
 

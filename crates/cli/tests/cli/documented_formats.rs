@@ -18,9 +18,10 @@ use crate::serve::{Serving, serve};
 use crate::sim_replay_and_shrink::{hasty, storm};
 use crate::{inspect_store, wal};
 
-/// Fields that are printed only if a check takes very long, or a member has lost entries and
-/// started again.
-const RARE_FIELDS: [&str; 4] = ["given_revisions", "undecided", "minimal", "doubtful_up_to"];
+/// Fields that are printed only if a check takes very long, a member has lost entries and started
+/// again, or a copy of the proof has an axiom of its own.
+const RARE_FIELDS: [&str; 5] =
+    ["given_revisions", "undecided", "minimal", "doubtful_up_to", "assumed"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -303,8 +304,10 @@ fn runs_that_are_written_down_have_the_fields_of_the_page() {
     let last = failed.lines().last().expect("the run has steps");
     let mut trace: Vec<Value> = vec![serde_json::from_str(last).expect("it is JSON")];
     // No single run has all fields.
-    run(["replay", "components", "--seed", "1", "--out", text_of(&out)]).expect_code(0);
-    repros.push(repro());
+    for scenario in ["components", "smoke+regions.delay=1ms+costs.message=1us+checks.only=harm"] {
+        run(["replay", scenario, "--seed", "1", "--out", text_of(&out)]).expect_code(0);
+        repros.push(repro());
+    }
     for seed in 5..25 {
         for scenario in ["auth", "disk-faults"] {
             let seed = seed.to_string();

@@ -94,11 +94,14 @@ fn the_choice_of_checks_changes_no_run_and_is_saved_whole() {
 fn a_model_goes_on_from_a_broken_rule_to_harm() {
     let workdir = Workdir::new();
     let report =
-        |options| workdir.run(&format!("model raft --mistake {options}")).expect_code(1).stdout;
-    let all = report("commits-older-term");
-    assert!(all.contains("harm"), "{all}");
-    let harm = report("commits-older-term --only harm");
-    assert!(harm.contains("LeaderCompleteness") && !harm.contains("QuorumLog"), "{harm}");
+        |options| workdir.run(&format!("model joint --mistake {options}")).expect_code(1).stdout;
+    let all = report("joint-only-old");
+    assert!(
+        all.contains("QuorumLog is violated") && all.contains("Harm follows: ElectionSafety"),
+        "{all}"
+    );
+    let harm = report("joint-only-old --only harm");
+    assert!(harm.contains("ElectionSafety is violated") && !harm.contains("QuorumLog"), "{harm}");
 }
 
 #[test]
@@ -109,6 +112,7 @@ fn a_mistyped_question_is_refused_with_its_remedy() {
             "sim asked.toml --vary cluster.member=3,5",
             "sim asked.toml --vary cluster.members=3,many",
             "sim asked.toml --vary cluster.members",
+            "sim asked.toml --vary members=3,5",
             "sim asked.toml --vary about.more=1",
             "sim asked.toml --vary regions.between.a.z=5ms",
             "sim asked.toml --vary costs.disk=0B",

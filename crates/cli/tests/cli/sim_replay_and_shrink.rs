@@ -79,6 +79,7 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
     $ quorate sim smoke --runs-per-scenario 20 --from 1 --jobs 2 --verbose
     ran          20 runs of smoke: [N] operations, [N] steps, [N] determinism checks
                  [TIME] simulated in [TIME] ([TIME] of processor time)
+    measured     [FIGURES]
     covered      [COVERAGE]
     reached      all required coverage points
     next         run longer, for example with --for 1h

@@ -50,6 +50,7 @@ const COURSE_OF_A_RUN: &Filters = &[
     // `quorate test` has these lines only if the program has debug information.
     (r"(?m)^covered  \S.*\n( {9}.*\n)*", ""),
     (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),
+    (r"(?m)^measured .*", "measured     [FIGURES]"),
     (r"(?m)^(trace +(the same|different): )\w+", "$1[HASH]"),
 ];
 

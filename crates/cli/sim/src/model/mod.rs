@@ -47,6 +47,7 @@ use crate::picture_file;
 const DEFAULT_MAX_STATES: u64 = 10_000_000;
 
 const SIZE: &str = "Size of the model";
+const CHECKS: &str = "Checks";
 /// The columns of the list of models.
 const WIDTH: usize = 100;
 
@@ -92,10 +93,10 @@ pub struct ModelArgs {
     #[arg(long, value_name = "NAME", requires = "name")]
     pub(crate) mistake: Option<String>,
     /// Check only for harm, such as a lost commit or two leaders, and not the rules of the design
-    #[arg(long, value_name = "KIND", requires = "name", value_parser = ["harm"])]
+    #[arg(long, value_name = "KIND", requires = "name", value_parser = ["harm"], help_heading = CHECKS)]
     pub(crate) only: Option<String>,
     /// Do not check the property of this name; may be repeated
-    #[arg(long, value_name = "NAME", requires = "name")]
+    #[arg(long, value_name = "NAME", requires = "name", help_heading = CHECKS)]
     pub(crate) without: Vec<String>,
     /// Walk through the states at random from this seed, instead of searching them all, until ^C,
     /// --for or --states ends the walk

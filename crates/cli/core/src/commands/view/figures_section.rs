@@ -35,7 +35,7 @@ pub(super) fn render(campaigns: &[(Option<String>, &Record)]) -> Markup {
         @if !measures.is_empty() {
             h2 { "Measurements" }
             p {
-                "In simulated time, while faults were injected. A bar ends at the median. Its points are "
+                "In simulated time, before the recovery. A bar ends at the median. Its points are "
                 "the minimum, the median, and the 90th and 99th percentile. Click a point or a figure "
                 "for its run."
             }
@@ -74,6 +74,7 @@ fn section(number: usize, measure: &Measure, rows: &[Row]) -> Markup {
         let values = row.measured.figures.get(measure)?;
         Some((row, values.count(), samples(values)?))
     }));
+    let is_all_zero = rows.iter().flat_map(|it| &it.2).all(|(_, Sample(value, _))| *value == 0);
     let id = |row: usize, percentile: &str| format!("run-{number}-{row}-{percentile}");
     let (unit, divisor) = if measure.is_time() { ("ms", 1e6) } else { (measure.name(), 1.0) };
     let plotted = rows.iter().enumerate().map(|(at, (row, _, samples))| {
@@ -86,7 +87,9 @@ fn section(number: usize, measure: &Measure, rows: &[Row]) -> Markup {
     });
     html! {
         h3 { (title(measure)) }
-        (plots::rows(unit, &Vec::from_iter(plotted), MEDIAN))
+        @if is_all_zero { p { "None in any run." } } @else {
+            (plots::rows(unit, &Vec::from_iter(plotted), MEDIAN))
+        }
         details {
             summary { "The figures" }
             table {

@@ -10,6 +10,7 @@ Clients behave like those of the scenarios in sim-scenarios/questions. The machi
 import argparse
 import asyncio
 import json
+import os
 import random
 import socket
 import statistics
@@ -158,6 +159,20 @@ async def real_outage(program: str, size: int, election: int) -> float:
     return max(later - earlier for earlier, later in pairwise(answers))
 
 
+def sync_microseconds() -> int:
+    """The median time of an append and its sync, on the disk that the real members use."""
+    times = []
+    with tempfile.TemporaryFile(buffering=0) as file:
+        for _ in range(50):
+            # A disk that has just been idle is slower than a busy one.
+            time.sleep(0.015)
+            began = time.monotonic()
+            file.write(bytes(100))
+            os.fdatasync(file.fileno())
+            times.append(time.monotonic() - began)
+    return round(statistics.median(times) * 1e6)
+
+
 def simulated(program: str, variant: str, measure: str, runs: int) -> float:
     with tempfile.TemporaryDirectory() as out:
         words = ["sim", f"{QUESTIONS}/{variant}", "--from=1", f"--runs={runs}", "--format=json", f"--out={out}"]
@@ -176,12 +191,14 @@ def main() -> None:
     parser.add_argument("--failovers", type=int, default=15, help="real ones for each row")
     options = parser.parse_args()
     program = options.program
+    disk = f"disk.sync={sync_microseconds()}us"
+    print(f"The simulation gets this machine's {disk}.")
     print(f"{'median, in ms':40} {'simulated':>9} {'real':>9} {'ratio':>7}")
     for delay in [5, 15, 40]:
-        of_simulation = simulated(program, f"latency.toml+regions.delay={delay}ms", "put", 5)
+        of_simulation = simulated(program, f"latency.toml+{disk}+regions.delay={delay}ms", "put", 5)
         show(f"put, {delay} ms between members", of_simulation, asyncio.run(real_latency(program, delay)))
     for size, election in [(3, 100), (3, 300), (5, 300)]:
-        variant = f"failover.toml+cluster.members={size}+cluster.election_timeout={election}ms"
+        variant = f"failover.toml+{disk}+cluster.members={size}+cluster.election_timeout={election}ms"
         real = statistics.median(asyncio.run(real_outage(program, size, election)) for _ in range(options.failovers))
         show(f"outage, {size} members, timeout of {election} ms", simulated(program, variant, "outage", 30), real)
 

@@ -119,7 +119,7 @@ table! {
     TargetsSpec {
         /// Whom each crash hits.
         crash: Option<Target> = None,
-        /// Who is among the victims of each loss of power.
+        /// Who is among the victims of each power loss.
         power_loss: Option<Target> = None,
         /// Whom each pause hits.
         pause: Option<Target> = None,

@@ -18,7 +18,7 @@ use crate::schedule::{
 /// How long a fault lasts unless the story ends it. No story is longer.
 const FOREVER: Nanos = Nanos::from_secs(3_600);
 /// The election timeouts after which a wait gives up.
-const PATIENCE: u64 = 100;
+const MAX_WAIT_TIMEOUTS: u64 = 100;
 /// Repro files have their requests' times in whole microseconds.
 const TICK: Nanos = Nanos::from_micros(1);
 const LOCK_TTL_SECONDS: u32 = 10;
@@ -129,9 +129,9 @@ impl Stage {
 
     #[track_caller]
     fn step_until<T>(&mut self, what: &str, look: impl Fn(&Scene, &LiveRun) -> Option<T>) -> T {
-        let patience = self.run.plan.cluster.election_timeout * PATIENCE;
-        let Some(found) = self.run_to(self.now + patience, look) else {
-            panic!("{what} has not come within {patience}; the story saw this {}\n", self.scene);
+        let timeout = self.run.plan.cluster.election_timeout * MAX_WAIT_TIMEOUTS;
+        let Some(found) = self.run_to(self.now + timeout, look) else {
+            panic!("{what} has not come within {timeout}; the story saw this {}\n", self.scene);
         };
         found
     }

@@ -3,7 +3,8 @@
 //! - A [`Cluster`] runs closures as the nodes and clients of a distributed system. It injects
 //!   [`faults`], and checks the clients' [`operations`] and your [assertions](always).
 //! - A [`Storage`] test gives a storage engine generated operations. It tries each fault at each
-//!   point where a file changes, and compares what the engine recovers with your [`Model`].
+//!   point where a file changes, and compares what the engine recovers with a map, a log or a
+//!   [`Model`] of your own.
 //!
 //! The code runs on quorate's simulated Linux, so threads, `std::fs`, sockets, any async runtime and
 //! C libraries work as they are. Time is simulated, and a seed decides each run.
@@ -114,4 +115,5 @@ pub use model::Model;
 pub use proptest;
 /// Writes a table for [`Cluster::setting`].
 pub use serde_json::json;
-pub use storage::{Engine, FileSystem, Storage, StorageFault};
+pub use storage::models::{Blob, LogEngine, MapEngine};
+pub use storage::{Engine, FileSystem, Storage, StorageFault, models};

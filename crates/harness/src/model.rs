@@ -56,6 +56,12 @@ pub trait Model: Clone + Debug + Default + PartialEq {
     /// The operations to try. Few keys make them meet, and many values tell the writes apart.
     fn operations() -> impl Strategy<Value = Self::Operation>;
 
+    /// The operations that a [`Storage`](crate::Storage) test tries in this state, such as the removal
+    /// of a key that exists. By default they are the same in each.
+    fn next_operations(&self) -> impl Strategy<Value = Self::Operation> {
+        Self::operations()
+    }
+
     /// Carries out an operation, and returns the right answer. Any operation can come in any state.
     fn apply(&mut self, operation: &Self::Operation) -> Self::Answer;
 

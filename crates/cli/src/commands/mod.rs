@@ -9,6 +9,7 @@ pub(crate) mod doctor;
 mod known_failures;
 mod machine_variables;
 pub(crate) mod maelstrom;
+mod output_folder;
 pub(crate) mod pack;
 pub(crate) mod replay_and_shrink;
 pub(crate) mod run_programs;

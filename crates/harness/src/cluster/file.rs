@@ -48,6 +48,16 @@ impl ClusterFile {
         })
     }
 
+    /// False only if the default mixture is off, and nothing else disturbs the nodes.
+    pub(super) fn has_faults(&self) -> bool {
+        let disturbs = |key: &String| {
+            let is_of_faults =
+                |name| ["triggered", "actions", "upgrade", "network", "disk"].contains(&name);
+            key.starts_with("faults.") || key.split('.').any(is_of_faults)
+        };
+        !self.0.contains_key("faults") || self.0.keys().any(disturbs)
+    }
+
     pub(super) fn to_toml(&self) -> String {
         let mut text = String::new();
         for (key, value) in &self.0 {

@@ -322,6 +322,8 @@ impl<Style> Cluster<'_, Style> {
     }
 
     /// Turns the default mixture off. The timing of packets and threads still varies.
+    ///
+    /// If you add no other fault, a step of a workload must not return an error once one has succeeded.
     pub fn no_faults(self) -> Self {
         self.setting("faults", json!({}))
     }
@@ -558,7 +560,8 @@ impl<'a, Style> Cluster<'a, Style> {
             let (key, machine) = words.split_first().ok_or_else(unknown)?;
             let role = self.roles.remove(key).ok_or_else(unknown)?;
             let machine = Machine::of_words(machine).ok_or_else(unknown)?.leak();
-            role(&Stage { machine, executor: &self.executor, times: self.times })
+            let has_faults = self.file.has_faults();
+            role(&Stage { machine, executor: &self.executor, times: self.times, has_faults })
         })
     }
 }

@@ -23,6 +23,7 @@ pub(super) struct Stage<'a> {
     pub(super) machine: &'static Machine,
     pub(super) executor: &'a Executor<'a>,
     pub(super) times: Times,
+    pub(super) has_faults: bool,
 }
 
 /// The settings that a role needs as well as quorate, with the defaults of a cluster file.
@@ -96,12 +97,17 @@ pub(super) async fn repeat_step(
 ) -> Result {
     let waiter = stage.executor.waiter();
     let finish = Finish::watch();
+    let mut has_succeeded = false;
     loop {
         let is_last = finish.has_come();
         let result = step(stage.machine).await;
         match &result {
             Ok(()) if is_last => return Ok(()),
-            Ok(()) => {}
+            Ok(()) => has_succeeded = true,
+            // The first steps may come before a cluster has chosen its leader.
+            Err(error) if has_succeeded && !stage.has_faults => {
+                always!(false, "without faults no step fails", "{}", error.message);
+            }
             Err(error) => role::log(&error.message),
         }
         pause(&waiter, stage.times, result.is_ok()).await;

@@ -3,7 +3,9 @@
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
+use std::process::Command;
 
 use nix::fcntl::{Flock, FlockArg};
 
@@ -22,6 +24,11 @@ pub(crate) fn link(target: &Path, link: &Path) -> io::Result<()> {
 
 pub(crate) fn make_executable(file: &Path) -> io::Result<()> {
     fs::set_permissions(file, Permissions::from_mode(0o755))
+}
+
+/// It returns only if it fails.
+pub(crate) fn execute(command: &mut Command) -> io::Error {
+    command.exec()
 }
 
 pub(crate) fn send_stdout_to_stderr() -> io::Result<()> {

@@ -19,6 +19,10 @@ pub(crate) fn make_executable(_: &Path) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
+pub(crate) fn execute(_: &mut std::process::Command) -> io::Error {
+    ErrorKind::Unsupported.into()
+}
+
 pub(crate) fn send_stdout_to_stderr() -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }

@@ -5,11 +5,14 @@
 
 mod case;
 mod engine;
+pub mod models;
 mod progress;
 mod roles;
 mod search;
 mod settings;
 mod shrink;
+mod undisturbed;
+mod writer;
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -18,6 +21,7 @@ use std::path::{self, Path};
 
 use self::case::Case;
 pub use self::engine::Engine;
+use self::models::{AsLog, AsMap, Log, LogEngine, Map, MapEngine};
 use self::roles::Trial;
 use self::search::{CHECK_ROLE, UNDISTURBED_ROLE, WRITE_ROLE};
 use self::settings::Settings;
@@ -32,8 +36,11 @@ const DEFAULT_CASES: u32 = 8;
 
 /// A test that a storage engine keeps what it has acknowledged, whenever it crashes.
 ///
-/// A *case* is a list of generated operations. The test tries each [fault](StorageFault) just before
-/// each call by which a case changes or syncs a file, in a run of its own. It then opens the engine
+/// For a map or a log, begin with [`Storage::map`] or [`Storage::log`], which need no model of yours.
+///
+/// A *case* is a list of generated operations. Between some of them the engine is closed or killed,
+/// and opened again. The test tries each [fault](StorageFault) just before each call by which a case
+/// changes or syncs a file, in a run of its own. It also lets reads fail. It then opens the engine
 /// again, and requires that:
 ///
 /// - it holds a state of the [`Model`]: with every acknowledged operation, and with one that was under
@@ -41,9 +48,10 @@ const DEFAULT_CASES: u32 = 8;
 /// - it takes a few more operations, and still has them when it is opened once more.
 ///
 /// Every answer has to be the model's too. After an error of the disk the engine may return errors or
-/// panic, but what it still acknowledges has to last.
+/// panic, but what it still acknowledges has to last. It must not hang, die of a signal, or fail an
+/// `assert!` that has the standard message.
 ///
-/// Each case first runs once without faults on your real machine, in a folder below `target`. What the
+/// Many cases first run without faults on your real machine, in a folder below `target`. What the
 /// engine writes to any other place then stays there.
 ///
 /// ```no_run
@@ -99,6 +107,46 @@ pub struct Storage<'a, M, E> {
 
 type Open<'a, E> = Box<dyn Fn(&Path) -> Result<E> + 'a>;
 
+impl<'a, E: MapEngine> Storage<'a, Map, AsMap<E>> {
+    /// A test of a map: batches of puts and removals with values of up to a megabyte, scans, and the
+    /// engine's own maintenance. `open` is as for [`Storage::new`].
+    ///
+    /// ```no_run
+    /// # use std::path::Path;
+    /// # struct Table;
+    /// # impl Table {
+    /// #     fn open(_: &Path) -> std::io::Result<Table> { Ok(Table) }
+    /// #     fn write_batch(&mut self, _: Vec<Change>) -> std::io::Result<()> { Ok(()) }
+    /// #     fn pairs(&self) -> Vec<(Vec<u8>, Vec<u8>)> { Vec::new() }
+    /// # }
+    /// use quorate_harness::models::Change;
+    /// use quorate_harness::{MapEngine, Result, Storage};
+    ///
+    /// impl MapEngine for Table {
+    ///     fn commit(&mut self, changes: Vec<Change>) -> Result {
+    ///         Ok(self.write_batch(changes)?)
+    ///     }
+    ///
+    ///     fn scan(&mut self) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    ///         Ok(self.pairs())
+    ///     }
+    /// }
+    ///
+    /// Storage::map(|folder| Ok(Table::open(folder)?)).run();
+    /// ```
+    pub fn map(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
+        Storage::new(move |folder| open(folder).map(AsMap))
+    }
+}
+
+impl<'a, E: LogEngine> Storage<'a, Log, AsLog<E>> {
+    /// A test of a log: appends of up to a megabyte, reads, and the engine's own maintenance. `open` is
+    /// as for [`Storage::new`].
+    pub fn log(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
+        Storage::new(move |folder| open(folder).map(AsLog))
+    }
+}
+
 impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
     /// `open` creates the engine in an empty folder, or recovers it from the files there.
     pub fn new(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
@@ -142,9 +190,9 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
         self
     }
 
-    /// How many of the states that a power loss can leave are tried at each point. The default is 4.
+    /// How many of the states that a power loss can leave are tried at each point. The default is 6.
     pub fn disk_states(mut self, states: u32) -> Self {
-        self.settings.disk_states = Some(states);
+        self.settings.disk_states = states;
         self
     }
 
@@ -192,8 +240,8 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
     /// Tries the saved cases, and then new ones. A case that fails is shrunk, for up to a
     /// minute, and saved.
     ///
-    /// A saved case is tried at every point again, so it outlasts any change of the engine. It is
-    /// skipped, with a warning, once the model's strategy gives other operations for it.
+    /// A saved case is tried at every point again, so it outlasts any change of the engine. Once the
+    /// model's strategy gives other operations for it, its pass has a warning.
     ///
     /// # Panics
     /// With quorate's report and the operations, if a case fails. Also if the test cannot run, or if
@@ -215,7 +263,7 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
         let trial = Trial::<M, E> {
             open: &*self.open,
             folder: &path::absolute(folder)?,
-            operations: Case::parse(case).ok_or_else(unknown)?.operations::<M>(),
+            steps: Case::parse(case).ok_or_else(unknown)?.steps(),
             spares_creation: self.settings.spares_creation,
             interrupts_recovery: self.settings.interrupts_recovery,
         };

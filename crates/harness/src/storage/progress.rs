@@ -3,79 +3,135 @@
 //! The process that writes prints its progress before each operation. That output survives a power
 //! loss, and quorate hands it to the check.
 
-use serde_json::{Value, json};
+use std::fmt::{self, Write as _};
 
 use crate::model::Model;
 
 const PREFIX: &str = "progress ";
 
+/// What has happened since the engine was first opened.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
-    pub(super) is_open: bool,
-    /// How many operations have begun. The last of them may not have returned.
-    pub(super) begun: usize,
-    /// How many of them have to survive, unless they have failed.
-    pub(super) durable: usize,
-    /// The positions of those that have returned an error, which may take effect or not.
-    pub(super) failed: Vec<usize>,
-    /// A wrong answer, in words.
-    pub(super) violation: Option<String>,
+    pub(super) events: Vec<Event>,
+    /// A wrong answer, a wrong state or a failed assertion: its name, and then its words.
+    pub(super) violation: Option<(String, String)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Event {
+    /// The next operation is under way. One of the next three takes the place of this event.
+    Begun,
+    Returned,
+    /// It has returned, and promised that it and all earlier ones are on disk.
+    Durable,
+    /// It has returned an error, and may take effect or not.
+    Failed,
+    /// The engine was opened again, and has shown the allowed state at this position.
+    Reopened(usize),
+}
+
+/// The states that an engine may hold.
+pub(super) struct Expectation<M> {
+    /// Those that a crash may go back to, the oldest first.
+    older: Vec<M>,
+    /// There are several after an error.
+    current: Vec<M>,
 }
 
 impl Progress {
-    /// Each line has all of it, since the check gets only the last lines.
-    pub(super) fn to_line(&self) -> String {
-        let Progress { is_open, begun, durable, failed, violation } = self;
-        let fields = json!({
-            "open": is_open, "begun": begun, "durable": durable, "failed": failed,
-            "violation": violation,
-        });
-        format!("{PREFIX}{fields}")
+    /// How many operations have begun. The last of them may not have returned.
+    pub(super) fn begun(&self) -> usize {
+        self.operations().count()
     }
 
-    /// The engine may have left a line of its own unfinished before ours.
+    /// The numbers, from 1, of the operations with this end.
+    pub(super) fn numbers_of(&self, end: Event) -> impl Iterator<Item = usize> {
+        self.operations().zip(1..).filter(move |(own, _)| *own == end).map(|(_, number)| number)
+    }
+
+    fn operations(&self) -> impl Iterator<Item = Event> {
+        self.events.iter().copied().filter(|event| !matches!(event, Event::Reopened(_)))
+    }
+
+    /// `None` if the engine was never open.
     pub(super) fn last_in(output: &str) -> Option<Progress> {
-        output.lines().rev().find_map(|line| Progress::parse(line.split_once(PREFIX)?.1))
+        output.lines().rev().find_map(Progress::parse)
     }
 
-    fn parse(text: &str) -> Option<Progress> {
-        let fields: Value = serde_json::from_str(text).ok()?;
-        Some(Progress {
-            is_open: fields["open"].as_bool()?,
-            begun: fields["begun"].as_u64()? as usize,
-            durable: fields["durable"].as_u64()? as usize,
-            failed: serde_json::from_value(fields["failed"].clone()).ok()?,
-            violation: fields["violation"].as_str().map(str::to_owned),
-        })
+    /// Reads what [`fmt::Display`] writes.
+    pub(super) fn parse(line: &str) -> Option<Progress> {
+        let (mut signs, violation) =
+            line.strip_prefix(PREFIX)?.strip_prefix('[')?.split_once(']')?;
+        let mut events = Vec::new();
+        while let Some((sign, rest)) = signs.split_at_checked(1) {
+            signs = rest.trim_start_matches(|it: char| it.is_ascii_digit());
+            events.push(match sign {
+                "b" => Event::Begun,
+                "r" => Event::Returned,
+                "d" => Event::Durable,
+                "f" => Event::Failed,
+                "o" => Event::Reopened(rest[..rest.len() - signs.len()].parse().ok()?),
+                _ => return None,
+            });
+        }
+        Some(Progress { events, violation: serde_json::from_str(violation).ok()? })
     }
 
-    /// Every state that the engine may recover, after it has begun in the state `first`. The list
-    /// begins with the state that it has promised.
-    pub(super) fn allowed_states<M: Model>(
+    /// What follows from the events, for an engine that has begun in the state `first`.
+    pub(super) fn expectation<M: Model>(
         &self,
         first: &M,
         operations: &[M::Operation],
-    ) -> Vec<M> {
-        let mut states = vec![first.clone()];
-        let mut allowed = Vec::new();
-        for (position, operation) in operations.iter().enumerate().take(self.begun) {
-            if position >= self.durable {
-                allowed.extend(states.iter().cloned());
+    ) -> Expectation<M> {
+        let mut expectation = Expectation { older: Vec::new(), current: vec![first.clone()] };
+        let mut operations = operations.iter();
+        for event in &self.events {
+            match *event {
+                Event::Reopened(position) => expectation.settle(position),
+                end => _ = expectation.advance(operations.next().expect("it has begun"), end),
             }
-            advance(&mut states, operation, self.failed.contains(&position));
         }
-        allowed.extend(states);
-        allowed
+        expectation
     }
 }
 
-/// Applies an operation to each state that the engine may be in, and returns the right answers.
-pub(super) fn advance<M: Model>(
-    states: &mut Vec<M>,
-    operation: &M::Operation,
-    has_failed: bool,
-) -> Vec<M::Answer> {
-    let unchanged = if has_failed { states.len() } else { 0 };
-    states.extend_from_within(..unchanged);
-    states[unchanged..].iter_mut().map(|state| state.apply(operation)).collect()
+/// Each line has all of it, since the check gets only the last lines.
+impl fmt::Display for Progress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{PREFIX}[")?;
+        for event in &self.events {
+            match event {
+                Event::Begun => f.write_char('b')?,
+                Event::Returned => f.write_char('r')?,
+                Event::Durable => f.write_char('d')?,
+                Event::Failed => f.write_char('f')?,
+                Event::Reopened(position) => write!(f, "o{position}")?,
+            }
+        }
+        write!(f, "]{}", serde_json::json!(self.violation))
+    }
+}
+
+impl<M: Model> Expectation<M> {
+    /// Every state that the engine may recover. The first is the one that it has promised.
+    pub(super) fn allowed(&self) -> impl Iterator<Item = &M> {
+        self.older.iter().chain(&self.current)
+    }
+
+    /// Follows an operation that has ended so, and returns its right answers.
+    pub(super) fn advance(&mut self, operation: &M::Operation, end: Event) -> Vec<M::Answer> {
+        match end {
+            Event::Durable => self.older.clear(),
+            _ => self.older.extend(self.current.iter().cloned()),
+        }
+        let unchanged = if end == Event::Failed { self.current.len() } else { 0 };
+        self.current.extend_from_within(..unchanged);
+        self.current[unchanged..].iter_mut().map(|state| state.apply(operation)).collect()
+    }
+
+    /// The engine goes on from this allowed state. It has not promised that this is on disk.
+    pub(super) fn settle(&mut self, position: usize) {
+        self.older.append(&mut self.current);
+        self.current.push(self.older[position].clone());
+    }
 }

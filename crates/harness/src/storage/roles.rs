@@ -1,69 +1,99 @@
 //! The two programs of a sweep: one writes while a fault comes, and the other checks what is left.
 
-use std::env;
-use std::fmt::Debug;
-use std::fs::{self, File};
+use std::fs::{self, File, OpenOptions};
+use std::io::Write as _;
 use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::{env, panic};
 
-use super::case::excerpt;
+use super::case::Step;
 use super::engine::Engine;
-use super::progress::{Progress, advance};
+use super::progress::{Event, Expectation, Progress};
+use super::writer::{Stop, WRONG_STATE, Writer, difference, short};
 use crate::error::{Error, Result};
 use crate::model::Model;
-use crate::role::log;
+use crate::platform;
 
-/// Each error doubles the number of states that the engine may be in, so a run ends after these.
-const MAX_ERRORS: usize = 4;
 /// A recovered engine gets so many operations, and is then opened once more. A torn record at the end
 /// of a log often does no harm until others follow it.
 const LATER_OPERATIONS: usize = 3;
+/// The process that follows a kill within a case has the progress in this variable.
+const PROGRESS_VARIABLE: &str = "QUORATE_HARNESS_PROGRESS";
+/// With a line that begins so, a check gives its failure a name.
+const NAME_PREFIX: &str = "quorate-failure: ";
+/// What the writer prints at a panic.
+const PANIC_LINE: &str = "panicked";
+/// A shell adds this to the number of the signal that has ended a command.
+const SIGNAL_STATUS_BASE: u32 = 128;
+const SIGABRT: u32 = 6;
+
+/// That of the engine under the faults.
+static PROGRESS: Mutex<Progress> = Mutex::new(Progress { events: Vec::new(), violation: None });
 
 pub(super) struct Trial<'a, M: Model, E> {
     pub(super) open: &'a dyn Fn(&Path) -> Result<E>,
     pub(super) folder: &'a Path,
-    pub(super) operations: Vec<M::Operation>,
+    pub(super) steps: Vec<Step<M>>,
     pub(super) spares_creation: bool,
     /// Whether the check may itself be interrupted and run again, so that it must not write.
     pub(super) interrupts_recovery: bool,
 }
 
 impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
-    /// Writes and checks in one process, without any fault.
+    /// Writes and checks without any fault.
     pub(super) fn run_undisturbed(&self) -> Result {
-        let engine = self.open("does not open in an empty folder")?;
-        let progress = apply_without_errors(engine, &M::default(), &self.operations)?;
-        let allowed = progress.allowed_states(&M::default(), &self.operations);
+        self.write()?;
+        let progress = PROGRESS.lock().unwrap_or_else(PoisonError::into_inner).clone();
         // Files in another place would pass here, and then spoil every later run.
-        if !allowed.contains(&M::default()) && is_empty(self.folder) {
+        let is_anything_promised =
+            self.expectation(&progress).allowed().all(|it| *it != M::default());
+        if is_anything_promised && is_empty(self.folder) {
             return Err("the engine has acknowledged changes that are not in its folder".into());
         }
-        self.recover(&progress)
+        self.recover(Some(&progress))
     }
 
     pub(super) fn write(&self) -> Result {
-        log(&Progress::default().to_line());
-        self.make_folder()?;
-        let engine = self.open("does not open")?;
-        let (_, first_error) = apply_all(engine, &M::default(), &self.operations, &|progress| {
-            log(&progress.to_line());
-        });
-        first_error.map_or(Ok(()), Err)
+        report_panics();
+        let earlier = env::var(PROGRESS_VARIABLE).ok().and_then(|line| Progress::parse(&line));
+        let is_restarted = earlier.is_some();
+        if !is_restarted {
+            self.make_folder()?;
+        }
+        let progress = earlier.unwrap_or_default();
+        let expectation = self.expectation(&progress);
+        PROGRESS.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&progress);
+        let engine =
+            self.open(if is_restarted { "does not open after a kill" } else { "does not open" })?;
+        print_line(&progress.to_string());
+        let mut writer = Writer {
+            open: &|| (self.open)(self.folder),
+            progress: &PROGRESS,
+            report: &|progress| print_line(&progress.to_string()),
+            expectation,
+            first_error: None,
+        };
+        let stop = writer.write(engine, &self.steps, is_restarted);
+        let progress = PROGRESS.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        match stop {
+            Stop::BeforeKill(_engine) => Err(start_anew(&progress)),
+            Stop::Ended => conclude(&progress, writer.first_error),
+        }
     }
 
     pub(super) fn check(&self) -> Result {
-        let progress = Progress::last_in(&env::var("QUORATE_OUTPUT")?).ok_or(
-            "the engine has printed over 16 KiB within one operation, which hides how far it has come; \
-             turn its log down",
-        )?;
-        match &progress.violation {
-            Some(violation) => Err(violation.into()),
-            None if !progress.is_open && self.spares_creation => Ok(()),
-            None => {
-                // Otherwise any check would seem to notice the control that removes the folder.
-                fs::create_dir_all(self.folder)?;
-                self.recover(&progress)
-            }
+        let output = env::var("QUORATE_OUTPUT")?;
+        let progress = Progress::last_in(&output);
+        if progress.is_none() && self.spares_creation {
+            return Ok(());
+        } else if let Some((name, text)) = progress.as_ref().and_then(|it| it.violation.as_ref()) {
+            return Err(named(name, text));
         }
+        check_end(&output, progress.as_ref())?;
+        // Otherwise any check would seem to notice the control that removes the folder.
+        fs::create_dir_all(self.folder)?;
+        self.recover(progress.as_ref())
     }
 
     /// The folder is not the engine's, so no power loss may take it.
@@ -72,32 +102,63 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         Ok(File::open(self.folder.join(".."))?.sync_all()?)
     }
 
-    fn recover(&self, progress: &Progress) -> Result {
-        let mut engine = self.open(match progress.is_open {
-            true => "does not open again",
-            false => {
-                "does not open after a fault in its first `open`, which `spare_creation` allows"
-            }
-        })?;
-        let allowed = progress.allowed_states(&M::default(), &self.operations);
-        let state = read_allowed(&mut engine, &allowed, &describe(progress))?;
+    fn expectation(&self, progress: &Progress) -> Expectation<M> {
+        let operations = Vec::from_iter(self.steps.iter().map(|step| step.operation.clone()));
+        progress.expectation(&M::default(), &operations)
+    }
+
+    /// There is no `progress` if the first `open` has not returned.
+    fn recover(&self, progress: Option<&Progress>) -> Result {
+        let mut engine = match progress {
+            Some(_) => self.open_again("unexplained:does-not-open", "does not open again")?,
+            None => self.open_again(
+                "unexplained:unfinished-creation",
+                "does not open after a fault in its first `open`, which `spare_creation` allows",
+            )?,
+        };
+        let progress = progress.cloned().unwrap_or_default();
+        let when = format!("{}; opened again", describe(&progress));
+        let state = read_allowed(&mut engine, &self.expectation(&progress), &when)?;
         if self.interrupts_recovery {
             return Ok(());
         }
-        let later = self.operations.iter().cycle().skip(progress.begun).take(LATER_OPERATIONS);
-        let later = Vec::from_iter(later.cloned());
+        self.go_on(engine, &state, progress.begun())
+    }
+
+    /// Gives a recovered engine the operations from this position on.
+    fn go_on(&self, engine: E, state: &M, position: usize) -> Result {
+        let later = self.steps.iter().cycle().skip(position).take(LATER_OPERATIONS);
+        let later = Vec::from_iter(later.map(|step| step.operation.clone()));
         let when = format!("the engine has recovered, and then got {}", short(&later));
-        let progress = apply_without_errors(engine, &state, &later)
-            .map_err(|error| format!("{when}\n{}", error.message))?;
-        let mut engine =
-            self.open("has recovered once, but does not open after further operations")?;
-        let allowed = progress.allowed_states(&state, &later);
-        read_allowed(&mut engine, &allowed, &format!("{when}; opened once more")).map(drop)
+        let progress = Mutex::default();
+        let mut writer = Writer {
+            open: &|| (self.open)(self.folder),
+            progress: &progress,
+            report: &|_| {},
+            expectation: Progress::default().expectation(state, &[]),
+            first_error: None,
+        };
+        let steps = later.into_iter().map(|operation| Step { restart: None, operation });
+        writer.write(engine, &Vec::from_iter(steps), false);
+        let Writer { expectation, first_error, .. } = writer;
+        conclude(&progress.into_inner().unwrap_or_else(PoisonError::into_inner), first_error)
+            .map_err(|error| {
+                named("unexplained:broken-after-recovery", &format!("{when}\n{}", error.message))
+            })?;
+        let mut engine = self.open_again(
+            "unexplained:broken-after-recovery",
+            "has recovered once, but does not open after further operations",
+        )?;
+        read_allowed(&mut engine, &expectation, &format!("{when}; opened once more")).map(drop)
     }
 
     fn open(&self, otherwise: &str) -> Result<E> {
         (self.open)(self.folder)
             .map_err(|error| format!("the engine {otherwise}: {}", error.message).into())
+    }
+
+    fn open_again(&self, name: &str, otherwise: &str) -> Result<E> {
+        self.open(otherwise).map_err(|error| named(name, &error.message))
     }
 }
 
@@ -105,84 +166,102 @@ pub(super) fn is_empty(folder: &Path) -> bool {
     fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none())
 }
 
-/// Applies the operations, and closes the engine. Returns how far it has come, and its first error.
-fn apply_all<M: Model, E: Engine<M>>(
-    mut engine: E,
-    first: &M,
-    operations: &[M::Operation],
-    report: &dyn Fn(&Progress),
-) -> (Progress, Option<Error>) {
-    let mut progress = Progress { is_open: true, ..Progress::default() };
-    let mut states = vec![first.clone()];
-    let mut first_error = None;
-    for (position, operation) in operations.iter().enumerate() {
-        progress.begun = position + 1;
-        report(&progress);
-        let result = engine.apply(operation);
-        let right = advance(&mut states, operation, result.is_err());
-        match result {
-            Ok(answer) if !right.contains(&answer) => {
-                let lines = difference(&answer, &right[0]);
-                progress.violation =
-                    Some(format!("{} has a wrong answer{lines}", short(operation)));
-            }
-            Ok(_) if E::is_durable(operation) => progress.durable = position + 1,
-            Ok(_) => {}
-            Err(error) => {
-                progress.failed.push(position);
-                let text = format!("{} has failed: {}", short(operation), error.message);
-                first_error.get_or_insert(Error::from(text));
-            }
+/// The lines of a check's output that are for people.
+pub(super) fn without_names(output: &str) -> String {
+    output.split_inclusive('\n').filter(|line| !line.starts_with(NAME_PREFIX)).collect()
+}
+
+fn named(name: &str, text: &str) -> Error {
+    format!("{text}\n{NAME_PREFIX}{name}").into()
+}
+
+fn conclude(progress: &Progress, first_error: Option<Error>) -> Result {
+    let violation = progress.violation.as_ref().map(|(_, text)| text.into());
+    first_error.or(violation).map_or(Ok(()), Err)
+}
+
+/// The engine's own output goes to standard error, however much it is.
+fn print_line(line: &str) {
+    static OUTPUT: LazyLock<Option<File>> =
+        LazyLock::new(|| OpenOptions::new().append(true).open("/dev/fd/3").ok());
+    let _ = OUTPUT.as_ref().map(|mut output| output.write_all(format!("{line}\n").as_bytes()));
+}
+
+/// An engine may panic after an error of the disk. But an assertion says that something is impossible.
+fn report_panics() {
+    let print = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        print_line(PANIC_LINE);
+        let formatted = panic.payload().downcast_ref::<String>().map(String::as_str);
+        let message = formatted.or_else(|| panic.payload().downcast_ref::<&str>().copied());
+        if message.is_some_and(|text| text.starts_with("assertion "))
+            && let Ok(mut progress) = PROGRESS.try_lock()
+        {
+            let text = format!("{}; then it has {panic}", describe(&progress));
+            progress.violation.get_or_insert(("assertion".to_owned(), text));
+            print_line(&progress.to_string());
         }
-        if progress.violation.is_some() || progress.failed.len() == MAX_ERRORS {
-            break;
-        }
+    }));
+}
+
+/// Replaces this process by a new one. To the engine that is a kill: its threads end, its files are
+/// closed, and no destructor runs.
+fn start_anew(progress: &Progress) -> Error {
+    let mut words = env::args_os();
+    let mut command = Command::new(words.next().unwrap_or_default());
+    command.args(words).env(PROGRESS_VARIABLE, progress.to_string()).stdout(Stdio::null());
+    format!("cannot start the test again: {}", platform::execute(&mut command)).into()
+}
+
+/// Fails if an error of the disk has made the writer hang or crash.
+fn check_end(output: &str, progress: Option<&Progress>) -> Result {
+    if !["io-error", "disk-full"].contains(&&*env::var("QUORATE_FAULT")?) {
+        return Ok(());
     }
-    report(&progress);
-    (progress, first_error)
+    let when = progress.map_or("the engine was being created".to_owned(), describe);
+    let Ok(status) = env::var("QUORATE_STATUS")?.parse::<u32>() else {
+        return Err(named("hang", &format!("{when}; then it hangs")));
+    };
+    match status.checked_sub(SIGNAL_STATUS_BASE) {
+        // A panic may abort the process.
+        Some(SIGABRT) if output.lines().any(|line| line == PANIC_LINE) => Ok(()),
+        Some(signal) => Err(named("signal", &format!("{when}; then it dies of signal {signal}"))),
+        None => Ok(()),
+    }
 }
 
-fn apply_without_errors<M: Model, E: Engine<M>>(
-    engine: E,
-    first: &M,
-    operations: &[M::Operation],
-) -> Result<Progress> {
-    let (progress, first_error) = apply_all(engine, first, operations, &|_| {});
-    first_error.or(progress.violation.as_ref().map(Error::from)).map_or(Ok(progress), Err)
-}
-
-fn read_allowed<M: Model>(engine: &mut impl Engine<M>, allowed: &[M], when: &str) -> Result<M> {
-    let state = engine.contents();
-    let state = state.map_err(|error| format!("{when}, it cannot be read: {}", error.message))?;
-    if allowed.contains(&state) {
+fn read_allowed<M: Model>(
+    engine: &mut impl Engine<M>,
+    expectation: &Expectation<M>,
+    when: &str,
+) -> Result<M> {
+    let state = engine.contents().map_err(|error| {
+        named("unexplained:unreadable", &format!("{when}, it cannot be read: {}", error.message))
+    })?;
+    let allowed = Vec::from_iter(expectation.allowed());
+    if allowed.contains(&&state) {
         return Ok(state);
     }
-    Err(format!("{when}, it holds a wrong state{}", difference(&state, &allowed[0])).into())
+    Err(named(
+        WRONG_STATE,
+        &format!("{when}, it holds a wrong state{}", difference(&state, allowed[0])),
+    ))
 }
 
+/// `search` finds the last operation that has begun by these words.
 fn describe(progress: &Progress) -> String {
-    let mut text = match progress.durable {
+    let durable = progress.numbers_of(Event::Durable).last().unwrap_or(0);
+    let mut text = match durable {
         0 => "the engine has acknowledged nothing".to_owned(),
-        durable => format!("the engine has acknowledged operation {durable}"),
+        _ => format!("the engine has acknowledged operation {durable}"),
     };
-    if progress.begun > progress.durable {
-        text += &format!(", and begun operation {}", progress.begun);
+    if progress.begun() > durable {
+        text += &format!(", and begun operation {}", progress.begun());
     }
-    if !progress.failed.is_empty() {
-        let numbers = Vec::from_iter(progress.failed.iter().map(|it| (it + 1).to_string()));
-        text += &format!(", with an error for {}", numbers.join(", "));
+    let failed = Vec::from_iter(progress.numbers_of(Event::Failed).map(|it| it.to_string()));
+    if !failed.is_empty() {
+        text += &format!(", with an error for {}", failed.join(", "));
     }
-    text + "; opened again"
-}
-
-/// Two further lines, which show the values where they begin to differ.
-fn difference(found: &impl Debug, expected: &impl Debug) -> String {
-    let found = format!("{found:?}");
-    let expected = format!("{expected:?}");
-    let same = found.chars().zip(expected.chars()).take_while(|(one, other)| one == other).count();
-    format!("\n  found     {}\n  expected  {}", excerpt(&found, same), excerpt(&expected, same))
-}
-
-fn short(value: &impl Debug) -> String {
-    excerpt(&format!("{value:?}"), 0)
+    text
 }

@@ -1,6 +1,7 @@
 //! The test's side of a storage test: sweeps the saved cases and then new ones, and shrinks one that
 //! fails.
 
+use std::cell::Cell;
 use std::marker::PhantomData;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -9,9 +10,10 @@ use super::case::Case;
 use super::roles::is_empty;
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
+use super::undisturbed::{self, Undisturbed};
 use crate::model::Model;
 use crate::options::Options;
-use crate::program::{Exit, Finished, Program, QUIET_TIME, plain_command};
+use crate::program::{Exit, Finished, Program, QUIET_TIME};
 use crate::results::{Evidence, MAX_ROUNDS, Record, plural, print_summary};
 use crate::test_files::{TestFiles, shell_word};
 use crate::vocabulary;
@@ -26,12 +28,18 @@ const SIMULATED_FOLDER: &str = "quorate-data";
 const UNDISTURBED_HEADLINE: &str = "failure: even without a fault,";
 /// A sweep of a large engine takes many seconds, and somebody waits for the report.
 const MAX_SHRINK_TIME: Duration = Duration::from_secs(60);
+/// Without faults a case takes about a hundredth of the time. So for each case of a test so many come
+/// first, within this time.
+const UNDISTURBED_PER_CASE: u64 = 25;
+const MAX_UNDISTURBED_TIME: Duration = Duration::from_secs(5);
 
 struct Search<'a, M> {
     files: &'a TestFiles,
     quorate: Program<'a>,
     settings: &'a Settings,
     options: &'a Options,
+    /// Whether a sweep has passed, with the points of the first `open`. They are the same in each case.
+    is_creation_swept: Cell<bool>,
     model: PhantomData<M>,
 }
 
@@ -45,7 +53,10 @@ enum Outcome {
 enum Failure {
     /// The engine needs no fault to go wrong. This has what it has printed.
     Undisturbed(String),
-    Fault(StorageFault),
+    /// It needs none to hang either. Each attempt to shrink that would wait for long.
+    Hang(String),
+    /// With the number of operations that had begun, if the check has said so.
+    Fault(StorageFault, Option<usize>),
 }
 
 pub(super) fn run<M: Model>(
@@ -63,7 +74,9 @@ pub(super) fn run<M: Model>(
     }
     let files = &TestFiles::new(number, &options.variables)?;
     let quorate = Program::find(files, &vocabulary::STORAGE)?;
-    let search = Search::<M> { files, quorate, settings, options, model: PhantomData };
+    let is_creation_swept = Cell::new(settings.spares_creation);
+    let search =
+        Search::<M> { files, quorate, settings, options, is_creation_swept, model: PhantomData };
     files.saved_failures("txt").iter().try_for_each(|saved| search.try_saved(saved))?;
     search.try_new_cases()
 }
@@ -73,13 +86,19 @@ impl<M: Model> Search<'_, M> {
     fn try_saved(&self, saved: &Path) -> Result<(), String> {
         let name = saved.display();
         let text = self.files.read(saved)?;
-        let case = text.lines().next().and_then(Case::parse);
-        let Some(case) = case.filter(|case| saved_text::<M>(case).lines().eq(text.lines())) else {
-            let why = "the model's strategy gives other operations by now; delete the file";
-            self.files.warn(&format!("{name} is not tried: {why}"));
-            return Ok(());
+        let Some(case) = text.lines().next().and_then(Case::parse) else {
+            return Err(format!(
+                "the first line of {name} is no case; restore the file, or delete it"
+            ));
         };
+        // A `HashMap` prints its entries in any order.
+        let is_same = sorted_letters(&saved_text::<M>(&case)) == sorted_letters(&text);
         match self.try_case(&case, &self.settings.faults)? {
+            Outcome::Passed(_) | Outcome::Undecided if !is_same => {
+                let why =
+                    "the model's strategy gives other operations by now, or they print otherwise";
+                self.files.warn(&format!("{name} passes, but {why}; if so, delete the file"));
+            }
             Outcome::Passed(_) => print_summary(&format!("the saved failure {name} passes now")),
             Outcome::Undecided => {
                 self.files.warn(&format!("{name} leaves no data that a fault could take"));
@@ -98,28 +117,32 @@ impl<M: Model> Search<'_, M> {
     fn try_new_cases(&self) -> Result<(), String> {
         let first_seed = self.options.first_seed()?;
         let wanted = self.options.count()?;
+        self.try_without_faults(first_seed, wanted * UNDISTURBED_PER_CASE)?;
         let mut evidence = Evidence::default();
         let mut tried = 0;
         let mut passed = 0;
         let begun = Instant::now();
         while (passed < wanted || !evidence.is_complete()) && tried < MAX_ROUNDS * wanted {
             let seed = first_seed.wrapping_add(tried);
-            let case = Case::generate(seed, self.settings.length.clone());
+            let case = self.settings.generate_case(seed);
             tried += 1;
             if begun.elapsed() > QUIET_TIME {
-                self.files.tell(&format!("{passed} of {wanted} cases have passed"));
+                self.files.tell(&format!(
+                    "{passed} of {wanted} cases have passed, from QUORATE_SEED={first_seed}"
+                ));
             }
             match self.try_case(&case, &self.settings.faults)? {
                 Outcome::Passed(record) => {
                     evidence.add(&record);
                     passed += 1;
+                    self.is_creation_swept.set(true);
                 }
                 Outcome::Undecided => {}
                 Outcome::Failed(failure) => return Err(self.investigate(seed, case, failure)?),
             }
         }
         if passed == 0 {
-            let case = Case::generate(first_seed, self.settings.length.clone());
+            let case = self.settings.generate_case(first_seed);
             let first = self.sweep_for_report(&case, &self.settings.faults)?;
             return Err(format!(
                 "undecided: none of {tried} cases has shown anything\n\
@@ -136,17 +159,30 @@ impl<M: Model> Search<'_, M> {
         Ok(())
     }
 
+    fn try_without_faults(&self, first_seed: u64, cases: u64) -> Result<(), String> {
+        let begun = Instant::now();
+        let seeds = (0..cases).map(|number| first_seed.wrapping_add(number));
+        for seed in seeds.take_while(|_| begun.elapsed() < MAX_UNDISTURBED_TIME) {
+            let case = self.settings.generate_case(seed);
+            if let Outcome::Failed(failure) = self.try_case(&case, &[])? {
+                return Err(self.investigate(seed, case, failure)?);
+            }
+        }
+        Ok(())
+    }
+
     /// Shrinks and saves a case, and returns the test's report.
     fn investigate(&self, seed: u64, found: Case, mut failure: Failure) -> Result<String, String> {
         let length = found.0.len();
-        let faults = match failure {
-            Failure::Undisturbed(_) => Vec::new(),
-            Failure::Fault(fault) => vec![fault],
+        let (faults, begun_operations) = match failure {
+            Failure::Fault(fault, begun) => (vec![fault], begun),
+            Failure::Undisturbed(_) | Failure::Hang(_) => (Vec::new(), None),
         };
         self.files.tell(&format!("the case of seed {seed} fails; shrinking its operations"));
         let begun = Instant::now();
-        let case = shrink::<M>(found, &mut |case| {
-            let outcome = (begun.elapsed() < MAX_SHRINK_TIME).then(|| self.try_case(case, &faults));
+        let case = shrink::<M>(found, begun_operations, &mut |case| {
+            let goes_on = begun.elapsed() < MAX_SHRINK_TIME && !matches!(failure, Failure::Hang(_));
+            let outcome = goes_on.then(|| self.try_case(case, &faults));
             let Some(Ok(Outcome::Failed(again))) = outcome else { return false };
             failure = again;
             true
@@ -161,16 +197,18 @@ impl<M: Model> Search<'_, M> {
 
     fn report(&self, case: &Case, failure: &Failure) -> Result<String, String> {
         Ok(match failure {
-            Failure::Undisturbed(output) => format!("{UNDISTURBED_HEADLINE}\n{output}"),
+            Failure::Undisturbed(output) | Failure::Hang(output) => {
+                format!("{UNDISTURBED_HEADLINE}\n{output}")
+            }
             // This also leaves the files that the report names.
-            Failure::Fault(fault) => self.sweep_for_report(case, &[*fault])?,
+            Failure::Fault(fault, _) => self.sweep_for_report(case, &[*fault])?,
         })
     }
 
     fn try_case(&self, case: &Case, faults: &[StorageFault]) -> Result<Outcome, String> {
         // To `quorate crash`, a command that fails without a fault is an error of usage.
-        if let Some(output) = self.fail_undisturbed(case)? {
-            return Ok(Outcome::Failed(Failure::Undisturbed(output)));
+        if let Some(failure) = self.fail_undisturbed(case)? {
+            return Ok(Outcome::Failed(failure));
         } else if faults.is_empty() {
             return Ok(Outcome::Undecided);
         }
@@ -181,21 +219,28 @@ impl<M: Model> Search<'_, M> {
                 Record::read(self.files, &self.files.path("out")).map(Outcome::Passed)
             }
             (Exit::Undecided, _) => Ok(Outcome::Undecided),
-            (Exit::Failed, Some(fault)) => Ok(Outcome::Failed(Failure::Fault(*fault))),
+            (Exit::Failed, Some(fault)) => {
+                let begun =
+                    last_operation_in(first["check"]["output"][0].as_str().unwrap_or_default());
+                Ok(Outcome::Failed(Failure::Fault(*fault, begun)))
+            }
             _ => Err(format!("{}\nThe operations:\n{}", finished.text(), case.listing::<M>())),
         }
     }
 
-    /// Runs a case on the real machine, and returns its output if it fails.
-    fn fail_undisturbed(&self, case: &Case) -> Result<Option<String>, String> {
+    fn fail_undisturbed(&self, case: &Case) -> Result<Option<Failure>, String> {
         let data = self.files.empty_folder("data")?;
-        let words = [&self.files.role_script(), UNDISTURBED_ROLE, &data, &case.to_string()];
-        let output = plain_command("/bin/sh".as_ref(), self.files).args(words).output();
-        let output = output.map_err(|error| format!("cannot start the test again: {error}"))?;
-        if output.status.success() {
-            return Ok(None);
-        }
-        let printed = format!("{}({})\n", String::from_utf8_lossy(&output.stderr), output.status);
+        let printed = match undisturbed::run(self.files, &data, case)? {
+            Undisturbed::Passed => return Ok(None),
+            Undisturbed::Failed(printed) => printed,
+            Undisturbed::Overdue => {
+                let simulated = self.sweep(case, &[StorageFault::Kill], "text")?;
+                let hangs = simulated.exit == Exit::Error;
+                return Ok(
+                    hangs.then(|| Failure::Hang(format!("the engine hangs\n{}", simulated.text())))
+                );
+            }
+        };
         // An engine with files elsewhere keeps them from case to case, so nothing could be shrunk.
         if is_empty(&self.files.root.join(&data)) {
             return Err(format!(
@@ -204,7 +249,7 @@ impl<M: Model> Search<'_, M> {
                 case.listing::<M>(),
             ));
         }
-        Ok(Some(printed))
+        Ok(Some(Failure::Undisturbed(printed)))
     }
 
     fn sweep_for_report(&self, case: &Case, faults: &[StorageFault]) -> Result<String, String> {
@@ -230,9 +275,24 @@ impl<M: Model> Search<'_, M> {
         let flags = [self.settings.flags(), self.options.flags()].concat();
         let mut words = vec!["crash", "--faults", &faults, "--check", &check, "--out", &out];
         words.extend(flags.iter().map(String::as_str));
+        // The writer prints nothing until the engine is open.
+        words.extend(self.is_creation_swept.get().then_some("--after-output"));
         words.extend(["--format", format, "--", &script, WRITE_ROLE, SIMULATED_FOLDER, &case]);
         self.quorate.run(words)
     }
+}
+
+/// The highest number that follows the word "operation" in the first words of a check.
+fn last_operation_in(line: &str) -> Option<usize> {
+    let (progress, _) = line.split_once(';')?;
+    let number = |rest: &str| rest.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
+    progress.split("operation ").skip(1).filter_map(number).max()
+}
+
+fn sorted_letters(text: &str) -> Vec<char> {
+    let mut letters = Vec::from_iter(text.chars().filter(|it| !it.is_whitespace()));
+    letters.sort_unstable();
+    letters
 }
 
 /// The listing is for people, and tells whether the first line still gives the same operations.

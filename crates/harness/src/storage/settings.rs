@@ -2,6 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use super::case::Case;
+
 /// A fault that a [`Storage`](crate::Storage) test tries at each point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -12,7 +14,7 @@ pub enum StorageFault {
     PowerLoss,
     /// The disk gives no further block until the engine is closed.
     DiskFull,
-    /// One call fails with `EIO`. After a failed sync the cache still has the data, but the disk has not.
+    /// One call fails with `EIO`, which may be a read. After a failed sync the cache still has the data, but the disk has not.
     IoError,
 }
 
@@ -53,7 +55,7 @@ pub(super) struct Settings {
     pub(super) faults: Vec<StorageFault>,
     pub(super) file_system: FileSystem,
     pub(super) samples: u32,
-    pub(super) disk_states: Option<u32>,
+    pub(super) disk_states: u32,
     pub(super) spares_creation: bool,
     pub(super) interrupts_recovery: bool,
 }
@@ -65,7 +67,7 @@ impl Default for Settings {
             faults: StorageFault::ALL.to_vec(),
             file_system: FileSystem::default(),
             samples: u32::MAX,
-            disk_states: None,
+            disk_states: 6,
             spares_creation: false,
             interrupts_recovery: false,
         }
@@ -73,6 +75,12 @@ impl Default for Settings {
 }
 
 impl Settings {
+    pub(super) fn generate_case(&self, seed: u64) -> Case {
+        let may_kill =
+            self.faults.iter().any(|it| matches!(it, StorageFault::Kill | StorageFault::PowerLoss));
+        Case::generate(seed, self.length.clone(), may_kill)
+    }
+
     /// The flags of `quorate crash`, except for the faults.
     pub(super) fn flags(&self) -> Vec<String> {
         let file_system = match self.file_system {
@@ -82,7 +90,7 @@ impl Settings {
         };
         let mut flags = vec![format!("--file-system={file_system}")];
         flags.push(format!("--samples={}", self.samples));
-        flags.extend(self.disk_states.map(|states| format!("--disk-states={states}")));
+        flags.push(format!("--disk-states={}", self.disk_states));
         flags.extend(self.interrupts_recovery.then(|| "--interrupt-recovery".to_owned()));
         flags
     }

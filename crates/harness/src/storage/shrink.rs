@@ -2,19 +2,43 @@
 
 use super::case::{Case, Move};
 use crate::model::Model;
-use crate::random;
 
 /// Each attempt is a sweep, which takes a second or more.
 const MAX_REMOVAL_ATTEMPTS: u32 = 60;
 const MAX_VALUE_ATTEMPTS: usize = 40;
 
-pub(super) fn shrink<M: Model>(mut case: Case, fails: &mut dyn FnMut(&Case) -> bool) -> Case {
+/// `begun` is the number of operations that had begun at the fault, if that is known.
+pub(super) fn shrink<M: Model>(
+    mut case: Case,
+    begun: Option<usize>,
+    fails: &mut dyn FnMut(&Case) -> bool,
+) -> Case {
+    if let Some(begun) = begun.filter(|begun| (1..case.0.len()).contains(begun)) {
+        try_change(&mut case, fails, |case| case.0.truncate(begun));
+    }
     remove_operations(&mut case, fails);
+    for position in 0..case.0.len() {
+        if case.0[position].restart.is_some() {
+            try_change(&mut case, fails, |case| case.0[position].restart = None);
+        }
+    }
     let attempts = MAX_VALUE_ATTEMPTS / case.0.len();
     for position in 0..case.0.len() {
         simplify_operation::<M>(&mut case, position, attempts, fails);
     }
     case
+}
+
+fn try_change(
+    case: &mut Case,
+    fails: &mut dyn FnMut(&Case) -> bool,
+    change: impl FnOnce(&mut Case),
+) {
+    let mut smaller = case.clone();
+    change(&mut smaller);
+    if fails(&smaller) {
+        *case = smaller;
+    }
 }
 
 /// Removes ever shorter stretches, from the end, since nothing after the fault matters.
@@ -26,13 +50,9 @@ fn remove_operations(case: &mut Case, fails: &mut dyn FnMut(&Case) -> bool) {
         let mut end = case.0.len();
         while end > 0 && attempts < MAX_REMOVAL_ATTEMPTS {
             let start = end.saturating_sub(stretch);
-            let mut smaller = case.clone();
-            smaller.0.drain(start..end);
-            if !smaller.0.is_empty() {
+            if end - start < case.0.len() {
                 attempts += 1;
-                if fails(&smaller) {
-                    *case = smaller;
-                }
+                try_change(case, fails, |case| _ = case.0.drain(start..end));
             }
             end = start;
         }
@@ -46,7 +66,10 @@ fn simplify_operation<M: Model>(
     attempts: usize,
     fails: &mut dyn FnMut(&Case) -> bool,
 ) {
-    let mut tree = random::tree_of(&M::operations(), case.0[position].seed);
+    let mut state = M::default();
+    case.steps::<M>()[..position].iter().for_each(|step| _ = state.apply(&step.operation));
+    let recipe = case.0[position].clone();
+    let mut tree = recipe.tree(&state);
     let mut candidate = case.clone();
     let mut next = Move::Simplify;
     for _ in 0..attempts {

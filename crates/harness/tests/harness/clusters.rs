@@ -210,6 +210,11 @@ mod samples {
             "unreached" => cluster.check(|_| Ok(())).must_reach("a line that is not there").run(),
             "check" => cluster.check(|_| Err("the replicas differ".into())).run(),
             "panic" => cluster.clients(1, |_| |_: Register| panic!("out of cheese")).run(),
+            "step" => {
+                let mut results =
+                    [Err("no leader yet"), Ok(()), Err("a wrong balance")].into_iter();
+                cluster.workload(1, move |_| Ok(results.next().unwrap_or(Ok(()))?)).run();
+            }
             "errors" => {
                 let cluster = cluster.recovery_timeout(MOMENT).timeout(MOMENT);
                 cluster.clients(1, |_| |_: Register| Err("no such table".into())).run();
@@ -335,6 +340,7 @@ fn a_test_that_shows_nothing_fails_and_says_why() {
         ("check", "the replicas differ"),
         ("panic", "out of cheese"),
         ("errors", "no such table"),
+        ("step", "a wrong balance"),
     ] {
         let package = require!(Package::new());
         fs::write(package.path().join("flaw"), flaw).unwrap();

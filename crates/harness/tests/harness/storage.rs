@@ -7,12 +7,16 @@ use quorate_testing::require;
 use crate::package::Package;
 
 mod samples {
+    use std::collections::BTreeMap;
     use std::fs::{self, File, OpenOptions};
     use std::io::Write as _;
-    use std::path::Path;
+    use std::path::{Path, PathBuf};
 
+    use quorate_harness::models::Change;
     use quorate_harness::proptest::prelude::*;
-    use quorate_harness::{Engine, Model, Result, Storage, StorageFault, sometimes};
+    use quorate_harness::{
+        Engine, LogEngine, MapEngine, Model, Result, Storage, StorageFault, sometimes,
+    };
 
     use crate::package::has;
 
@@ -49,6 +53,13 @@ mod samples {
         file: File,
         entries: Vec<u8>,
         is_broken: bool,
+        syncs: bool,
+    }
+
+    fn wait_for_ever() -> ! {
+        loop {
+            std::thread::park();
+        }
     }
 
     impl<const BUFFERS: bool> Log<BUFFERS> {
@@ -59,7 +70,14 @@ mod samples {
             }
             let mut file = OpenOptions::new().create(true).append(true).open(&path)?;
             File::open(folder)?.sync_all()?;
-            let bytes = fs::read(&path)?;
+            let bytes = if has("reads_nothing") {
+                fs::read(&path).unwrap_or_default()
+            } else {
+                fs::read(&path)?
+            };
+            if has("deadlock") && !bytes.is_empty() {
+                wait_for_ever();
+            }
             let records = bytes.chunks_exact(2).take_while(|record| record[0] == !record[1]);
             let mut entries = Vec::from_iter(records.map(|record| record[0]));
             sometimes!(bytes.len() > 2 * entries.len(), "a record is torn");
@@ -70,21 +88,32 @@ mod samples {
                 file.write_all(&[0, !0])?;
             }
             entries.retain(|entry| *entry != 0);
-            Ok(Log { file, entries, is_broken: false })
+            let syncs = !has("no_sync") && (bytes.is_empty() || !has("syncs_when_new"));
+            Ok(Log { file, entries, is_broken: false, syncs })
         }
     }
 
     impl<const BUFFERS: bool> Engine<Entries> for Log<BUFFERS> {
         fn apply(&mut self, operation: &Operation) -> Result<usize> {
             if std::mem::replace(&mut self.is_broken, !has("goes_on")) {
+                if has("hang") {
+                    wait_for_ever();
+                } else if has("abort") {
+                    std::process::abort();
+                }
+                assert!(!has("assertion"));
+                assert!(!has("panic"), "the log is poisoned");
                 return Err("an earlier operation has failed".into());
+            }
+            if has("noise") {
+                std::io::stderr().write_all("a line of tracing\n".repeat(2_000).as_bytes())?;
             }
             if let Operation::Append(entry) = *operation {
                 self.file.write_all(&[entry])?;
                 self.file.write_all(&[!entry])?;
                 self.entries.push(entry);
             }
-            if Self::is_durable(operation) && !has("no_sync") {
+            if Self::is_durable(operation) && self.syncs {
                 self.file.sync_data()?;
             }
             self.is_broken = false;
@@ -126,6 +155,64 @@ mod samples {
     #[ignore = "a sample"]
     fn misplaced_log() {
         short(|_| Log::<false>::open(Path::new("."))).run();
+    }
+
+    #[test]
+    #[ignore = "a sample"]
+    fn failing_disk() {
+        short(Log::<false>::open).faults([StorageFault::IoError]).run();
+    }
+
+    /// Each record is a file, which gets its name when it is whole.
+    struct Files(PathBuf);
+
+    impl LogEngine for Files {
+        fn append(&mut self, record: Vec<u8>) -> Result {
+            let next = (0..).map(|number| self.0.join(format!("{number}"))).find(|it| !it.exists());
+            let mut file = File::create(self.0.join("new"))?;
+            file.write_all(&record)?;
+            if record.len() < 100 || !has("large") {
+                file.sync_all()?;
+            }
+            fs::rename(self.0.join("new"), next.expect("the numbers have no end"))?;
+            Ok(File::open(&self.0)?.sync_all()?)
+        }
+
+        fn read(&mut self) -> Result<Vec<Vec<u8>>> {
+            let files = (0..).map(|number| self.0.join(format!("{number}")));
+            Ok(files.take_while(|it| it.exists()).map(fs::read).collect::<Result<_, _>>()?)
+        }
+    }
+
+    /// It keeps each batch as a record.
+    impl MapEngine for Files {
+        fn commit(&mut self, mut changes: Vec<Change>) -> Result {
+            let last = changes.split_off(if has("splits") { 1 } else { changes.len() });
+            let batches = [changes, last].into_iter().filter(|it| !it.is_empty());
+            batches.map(|it| serde_json::to_vec(&it)).try_for_each(|record| self.append(record?))
+        }
+
+        fn scan(&mut self) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
+            let mut map = BTreeMap::new();
+            for record in self.read()? {
+                map.extend(serde_json::from_slice::<Vec<Change>>(&record)?);
+            }
+            Ok(map.into_iter().filter_map(|(key, value)| Some((key, value?))).collect())
+        }
+    }
+
+    #[test]
+    #[ignore = "a sample"]
+    fn ready_log() {
+        let storage = Storage::log(|folder| Ok(Files(folder.into())));
+        storage.cases(1).operations(3..=3).faults([StorageFault::PowerLoss]).run();
+    }
+
+    #[test]
+    #[ignore = "a sample"]
+    fn ready_map() {
+        let storage = Storage::map(|folder| Ok(Files(folder.into())));
+        storage.cases(1).operations(2..=2).faults([StorageFault::Kill]).run();
     }
 
     /// It has no state, and so nothing to lose.
@@ -244,4 +331,47 @@ fn an_engine_that_ignores_its_folder_is_told_so_each_time() {
         package.test("misplaced_log").assert_fails_with(&["that `open` gets is still empty"]);
     }
     assert_eq!(package.saved_failures(), 0);
+}
+
+#[test]
+fn an_engine_that_was_opened_again_meets_faults_too() {
+    let mut package = require!(Package::new());
+    package.rebuild_with("syncs_when_new");
+    package.test("synced_log").assert_fails_with(&["a power loss", ", and opened again\n   2. "]);
+}
+
+#[test]
+fn after_an_error_an_engine_may_panic_but_not_hang_crash_or_fail_an_assertion() {
+    for (flaw, parts) in [
+        ("hang", &["then it hangs", "known_failure(\"hang\")"][..]),
+        ("abort", &["dies of signal 6", "known_failure(\"signal\")"]),
+        ("assertion", &["assertion failed", "known_failure(\"assertion\")"]),
+        ("reads_nothing", &["read 2 bytes", "fails with EIO"]),
+        ("panic", &[]),
+        ("noise", &[]),
+    ] {
+        let mut package = require!(Package::new());
+        package.rebuild_with(flaw);
+        match parts {
+            [] => package.test("failing_disk").assert_passes_with(&["no failure in 1 case"]),
+            parts => package.test("failing_disk").assert_fails_with(parts),
+        }
+    }
+}
+
+#[test]
+fn a_deadlock_without_a_fault_ends_the_test() {
+    let mut package = require!(Package::new());
+    package.rebuild_with("deadlock");
+    package.test("synced_log").assert_fails_with(&["the engine hangs", "   1. "]);
+}
+
+#[test]
+fn the_ready_made_models_pass_a_sound_engine_and_know_what_finds_bugs() {
+    for (sample, flaw) in [("ready_log", "large"), ("ready_map", "splits")] {
+        let mut package = require!(Package::new());
+        package.test(sample).assert_passes_with(&["no failure in 1 case"]);
+        package.rebuild_with(flaw);
+        package.test(sample).assert_fails_with(&["it holds a wrong state"]);
+    }
 }

@@ -3,7 +3,7 @@
 //! It follows from a plan, so a repro file needs none of the user's data, and a replay judges a
 //! changed program by what that does now. Each process keeps the last few.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -54,6 +54,7 @@ impl Baseline {
     pub(super) fn measure(crash: &CrashPlan, plan: &Plan) -> Result<Arc<Baseline>, Error> {
         let plan = Plan { triggers: Vec::new(), ..plan.clone() };
         let mut lifecycle = PlainRun::of(crash);
+        lifecycle.keeps_reads = crash.has_own_judge(&plan);
         lifecycle.check.clone_from(&plan.criteria.check);
         let reader = crash.read.as_deref().filter(|_| lifecycle.check.is_none());
         lifecycle.later.extend(reader.map(check::shell_command));
@@ -151,6 +152,7 @@ pub(super) struct PlainRun {
     words: Vec<String>,
     timeout: Nanos,
     has_terminal: bool,
+    keeps_reads: bool,
     /// It becomes a later command once it can be told how the first has ended.
     check: Option<String>,
     later: VecDeque<Vec<String>>,
@@ -167,6 +169,7 @@ impl PlainRun {
             words: crash.command.clone(),
             timeout: crash.timeout,
             has_terminal: crash.has_terminal,
+            keeps_reads: false,
             check: None,
             later: VecDeque::new(),
             limit_of_later: Cost::up_to(crash.timeout),
@@ -191,9 +194,14 @@ impl PlainRun {
         } else {
             let check = self.check.as_deref();
             self.later.extend(check.map(|line| check::command_after(line, None, &end.ending)));
+            let operations = Vec::from_iter(cx.kernel.world.file_operations.iter().cloned());
+            let changed = BTreeSet::from_iter(operations.iter().map(|it| &it.path));
+            let mut reads = cx.kernel.world.file_operations.reads.take().unwrap_or_default();
+            reads.retain(|read| changed.contains(&read.path));
             self.run = Some(UndisturbedRun {
                 end,
-                operations: cx.kernel.world.file_operations.iter().cloned().collect(),
+                operations,
+                reads,
                 mapped_files: cx.kernel.files_mapped_for_writing(MACHINE),
                 killed_programs: self.command().killed_programs.clone(),
                 later: Vec::new(),
@@ -211,6 +219,7 @@ impl PlainRun {
 
 impl Lifecycle for PlainRun {
     fn start(&mut self, cx: &mut Context<'_>, _: &mut Parts) -> RunResult {
+        cx.kernel.world.file_operations.reads = self.keeps_reads.then(Vec::new);
         self.command =
             Some(RunningCommand::first(cx, &self.words, self.timeout, self.has_terminal)?);
         Ok(())

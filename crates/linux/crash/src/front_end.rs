@@ -47,6 +47,7 @@ impl FrontEnd for CrashPlan {
         let scope = Scope {
             faults: plan.triggers.iter().map(|it| it.fault).collect(),
             interrupts_recovery: plan.triggers.len() > 1,
+            is_after_output: false,
         };
         let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };
         let grid = pairing::run_undisturbed(self, &undisturbed)

@@ -18,6 +18,13 @@ pub(super) const FIRST_SEED: Seed = Seed(1);
 pub(super) struct Scope {
     pub(super) faults: BTreeSet<PointFault>,
     pub(super) interrupts_recovery: bool,
+    pub(super) is_after_output: bool,
+}
+
+impl Scope {
+    pub(super) fn includes(&self, operation: &FileOperation) -> bool {
+        !self.is_after_output || operation.printed_bytes > 0
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -65,7 +72,7 @@ pub struct Pair {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Variant {
-    /// A large write gets through half of its pages.
+    /// A write gets through about half of its bytes.
     Halfway,
     /// After a failed sync and the command's end, a power loss takes what only the cache has had.
     ThenPowerLoss,

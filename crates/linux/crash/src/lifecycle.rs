@@ -56,6 +56,8 @@ struct Recovery {
     fault: PointFault,
     /// How that command has ended, and the files after the last fault.
     found: Observation,
+    /// Those of that command after a failed sync.
+    reads: Vec<FileOperation>,
     /// The length of the log of operations after that command.
     first_operation: usize,
     /// The same after the last command that a fault has struck.
@@ -79,6 +81,9 @@ impl Lifecycle for DisturbedRun {
     ) -> RunResult {
         self.fault = Some(trigger.fault);
         self.is_disk_full = trigger.fault == PointFault::DiskFull;
+        if Variant::of(trigger) == Some(Variant::ThenPowerLoss) {
+            cx.kernel.world.file_operations.reads = Some(Vec::new());
+        }
         if matches!(trigger.fault, PointFault::Kill | PointFault::PowerLoss) {
             self.command().note_end(None);
         }
@@ -209,6 +214,7 @@ impl DisturbedRun {
         };
         self.heal(cx);
         let found = self.command().observe(cx);
+        let reads = cx.kernel.world.file_operations.reads.take().unwrap_or_default();
         let log = &cx.kernel.world.file_operations;
         if !log.iter().any(has_met_fault)
             && log.len() == baseline.run.operations.len()
@@ -236,6 +242,7 @@ impl DisturbedRun {
         self.recovery = Some(Recovery {
             fault,
             found: found.clone(),
+            reads,
             first_operation,
             disturbed_operations: first_operation,
             check,
@@ -323,6 +330,7 @@ impl Recovery {
             fault: self.fault,
             variant: cx.plan.triggers.first().and_then(Variant::of),
             operations: &Vec::from_iter(operations.cloned()),
+            reads: &self.reads,
             recovery_start: self.first_operation,
             found: &self.found,
             undisturbed: &baseline.run,

@@ -1,18 +1,21 @@
 //! Pairs each sampled point with the faults that can matter there. Each way in which a fault can turn
 //! out has a pair of its own, so that no verdict depends on a draw.
 //!
-//! So a write of more than a page is also stopped halfway, by a kill and by a full disk. A failed
-//! sync writes nothing, while the cache still shows the data. It therefore has a second pair, in
+//! So a write of more than a page is also stopped halfway, by a kill and by a full disk. A kill also
+//! tears a short write that crosses a page, and a short append to a file of the user's, which would
+//! cross one if that file had another length. A failed sync writes nothing, while the cache still shows the data. It therefore has a second pair, in
 //! which the power fails after the command's end and takes only those pages.
 //!
 //! # Limits
 //!
-//! `syncfs` counts as a `sync`, which cannot report an error, so neither fails. A store into a
+//! Only a sweep with a check or a reader has reads as points, and only those of files that the command
+//! changes. `syncfs` counts as a `sync`, which cannot report an error, so neither fails. A store into a
 //! mapped file is no point, and only a power loss at the next point can tear it. A recovery is
 //! interrupted only by the kind of fault that it follows, and a second power loss leaves one fixed
 //! state.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use quorate_base::Error;
 use quorate_engine::{Nanos, Seed, WorldTime};
@@ -33,6 +36,8 @@ use super::sampling::{Sample, sample, spread};
 /// points. That adds at most 512 pairs.
 const MAX_RECOVERIES: usize = 16;
 const MAX_POINTS_OF_RECOVERY: usize = 16;
+/// A store may read each page of a file by itself, with the same code.
+const MAX_READ_SAMPLES: usize = 16;
 
 /// Makes the baseline of a plan without triggers anew, since the host's files may have changed.
 pub(super) fn run_undisturbed(crash: &CrashPlan, plan: &Plan) -> Result<(), Error> {
@@ -154,18 +159,64 @@ impl Pairing<'_> {
         if log.is_empty() && self.baseline.run.end.files.paths().next().is_none() {
             return Ok(grid);
         }
-        let samples = self.sample(log);
+        let mut samples = self.sample(log);
         grid.sampled_operations = samples.len();
+        samples.retain(|it| self.scope.includes(it.operation));
         let mut all_losses = self.new_states(&samples)?.into_iter();
+        let mut reads = self.sample_reads().into_iter().peekable();
         for sample in &samples {
+            while let Some(read) =
+                reads.next_if(|it| it.operation.number <= sample.operation.number)
+            {
+                self.add_read(&mut grid, &read);
+            }
             let losses = all_losses.next().unwrap_or_default();
             let triggers = self.triggers_at(sample.operation, &losses);
             add_point(&mut grid, self.point_of(sample), triggers, &losses);
         }
+        reads.for_each(|read| self.add_read(&mut grid, &read));
         let losses = all_losses.next().unwrap_or_default();
         let triggers = losses.states.iter().map(|it| power_loss_after(log.last(), it.state));
         add_point(&mut grid, Point::END, triggers.collect(), &losses);
         Ok(grid)
+    }
+
+    fn sample_reads(&self) -> Vec<Sample<'_>> {
+        if !self.scope.faults.contains(&PointFault::IoError) {
+            return Vec::new();
+        }
+        let (reads, count) = (&self.baseline.run.reads, self.crash.samples.min(MAX_READ_SAMPLES));
+        let mut samples =
+            sample(reads, &self.plan.shown_directory(), &|it| self.existed(it), count);
+        samples.retain(|it| self.scope.includes(it.operation));
+        samples.sort_by_key(|it| it.operation.time);
+        samples
+    }
+
+    fn add_read(&self, grid: &mut Grid, sample: &Sample<'_>) {
+        let reads = &self.baseline.run.reads;
+        let position = reads.iter().position(|it| std::ptr::eq(it, sample.operation));
+        let position = position.expect("it is one of them");
+        let trigger = FaultTrigger {
+            onset: Some(Onset::AtOnce),
+            ..FaultTrigger::before(reads, position, WorldTime::ZERO, PointFault::IoError)
+        };
+        add_point(grid, self.point_of(sample), vec![trigger], &NewStates::default());
+    }
+
+    /// Its length is then a matter of chance, unlike that of a file which the command begins anew.
+    fn is_of_old_file(&self, operation: &FileOperation) -> bool {
+        let mut earlier = self.baseline.run.operations[..operation.number].iter();
+        self.existed(&operation.path)
+            && !earlier.any(|it| {
+                it.inode == operation.inode
+                    && matches!(it.kind, OperationKind::Create | OperationKind::Truncate)
+                    && it.bytes.end == 0
+            })
+    }
+
+    fn existed(&self, path: &Path) -> bool {
+        self.baseline.run.end.files.original(path).is_some()
     }
 
     fn triggers_at(&self, operation: &FileOperation, losses: &NewStates) -> Vec<FaultTrigger> {
@@ -189,16 +240,14 @@ impl Pairing<'_> {
                 }));
             } else {
                 triggers.push(FaultTrigger { may_repeat_kill, ..plain.clone() });
-                triggers.extend(variant_of(plain, operation, log));
+                triggers.extend(variant_of(plain, operation, log, self.is_of_old_file(operation)));
             }
         }
         triggers
     }
 
     fn sample<'a>(&self, operations: &'a [FileOperation]) -> Vec<Sample<'a>> {
-        let files = &self.baseline.run.end.files;
-        let folder = self.plan.shown_directory();
-        sample(operations, &folder, &|path| files.original(path).is_some(), self.crash.samples)
+        sample(operations, &self.plan.shown_directory(), &|it| self.existed(it), self.crash.samples)
     }
 
     fn point_of(&self, sample: &Sample<'_>) -> Point {
@@ -272,9 +321,12 @@ fn variant_of(
     plain: FaultTrigger,
     operation: &FileOperation,
     log: &[FileOperation],
+    is_of_old_file: bool,
 ) -> Option<FaultTrigger> {
     let stops_halfway = match plain.fault {
-        PointFault::Kill => operation.middle().is_some(),
+        PointFault::Kill => {
+            operation.inner_page().is_some() || is_of_old_file && operation.may_cross_page()
+        }
         // The second half has to need a block.
         PointFault::DiskFull => {
             operation.middle().is_some_and(|middle| middle >= operation.old_len)

@@ -91,6 +91,7 @@ impl CrashPlanner {
         let scope = Scope {
             faults: settings.faults.clone(),
             interrupts_recovery: settings.interrupts_recovery,
+            is_after_output: settings.is_after_output,
         };
         CrashPlanner { crash, today: settings.today, scope, grid: Arc::default() }
     }

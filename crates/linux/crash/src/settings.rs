@@ -27,6 +27,8 @@ pub struct Settings {
     pub max_states: usize,
     /// Whether a second fault strikes the command that runs after the first.
     pub interrupts_recovery: bool,
+    /// Whether the points begin only when the command has printed something.
+    pub is_after_output: bool,
     /// A command hangs if it has not ended after this simulated time.
     pub timeout: Nanos,
     /// A thread that computes for this much real time without a system call is taken to loop.
@@ -54,6 +56,7 @@ impl Settings {
             samples: 4,
             max_states: 4,
             interrupts_recovery: false,
+            is_after_output: false,
             timeout: DEFAULT_TIMEOUT,
             spin_limit: DEFAULT_SPIN_LIMIT,
             processors: 2,

@@ -66,6 +66,8 @@ pub enum OperationKind {
     Remove,
     RemoveFolder,
     ChangeMode,
+    /// Of a regular file. It is an operation only for a trigger that waits for one.
+    Read,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,7 +114,7 @@ pub enum PointFault {
 pub enum Onset {
     /// A full disk gives no further block. A failed sync writes no page, and the cache keeps all.
     AtOnce,
-    /// The same, or a kill, after a write has got to its [middle](FileOperation::middle).
+    /// The same, or a kill, after a write has got to its [tear](FileOperation::tear).
     Halfway,
 }
 
@@ -128,12 +130,34 @@ impl FileOperation {
         Some(page * PAGE_BYTES)
     }
 
+    /// The start of a page within a short write, at which that can stop just as well.
+    pub fn inner_page(&self) -> Option<u64> {
+        let next = (self.bytes.start / PAGE_BYTES + 1) * PAGE_BYTES;
+        (self.kind == OperationKind::Write && next < self.bytes.end).then_some(next)
+    }
+
+    /// Whether it is an append that would cross a page if the file had more or fewer such records.
+    pub fn may_cross_page(&self) -> bool {
+        let Range { start, end } = self.bytes;
+        let len = end - start;
+        let is_append = self.kind == OperationKind::Write && start == self.old_len && start > 0;
+        is_append && len > 1 && !(PAGE_BYTES.is_multiple_of(len) && start.is_multiple_of(len))
+    }
+
+    /// Where a fault stops a write halfway. Within one page, that is as if a page ended there.
+    pub fn tear(&self) -> Option<u64> {
+        let within_page =
+            || self.may_cross_page().then(|| self.bytes.start.midpoint(self.bytes.end));
+        self.middle().or_else(|| self.inner_page()).or_else(within_page)
+    }
+
     pub fn point(&self) -> FaultPoint {
         FaultPoint { node: self.node, kind: self.kind, shape: shape_of(&self.path) }
     }
 }
 
 impl OperationKind {
+    /// Those that change or sync a disk.
     pub const ALL: [OperationKind; 14] = [
         OperationKind::Create,
         OperationKind::CreateFolder,
@@ -168,6 +192,7 @@ impl OperationKind {
             OperationKind::Remove => "remove",
             OperationKind::RemoveFolder => "remove-folder",
             OperationKind::ChangeMode => "change-mode",
+            OperationKind::Read => "read",
         }
     }
 
@@ -198,6 +223,7 @@ impl OperationKind {
             OperationKind::Remove => "removes",
             OperationKind::RemoveFolder => "removes the folder",
             OperationKind::ChangeMode => "changes the mode of",
+            OperationKind::Read => "reads",
         }
     }
 }
@@ -236,8 +262,13 @@ impl PointFault {
     /// Whether it can disturb such an operation. A full disk fails only those that need space.
     pub fn applies_to(self, kind: OperationKind) -> bool {
         use OperationKind::{Allocate, Create, CreateFolder, Link, Symlink, Write};
-        self != PointFault::DiskFull
-            || matches!(kind, Create | CreateFolder | Symlink | Link | Allocate | Write)
+        match self {
+            _ if kind == OperationKind::Read => self == PointFault::IoError,
+            PointFault::DiskFull => {
+                matches!(kind, Create | CreateFolder | Symlink | Link | Allocate | Write)
+            }
+            _ => true,
+        }
     }
 }
 

@@ -180,6 +180,10 @@ pub fn cluster_of(target: &Target, settings: &Settings, campaign: &CampaignSetti
     let mut cluster =
         Cluster::new(description, planner, &source, target.directory.clone(), Path::new(""));
     cluster.name.clone_from(&target.name);
+    // Many projects compile their tests into a folder of the same name as our usual one.
+    if quorate_run_core::plan::result_files::has_files_of_user(Path::new("out")) {
+        cluster.project.unlisted.clear();
+    }
     cluster
 }
 

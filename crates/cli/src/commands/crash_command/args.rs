@@ -7,17 +7,16 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::{PossibleValue, TypedValueParser};
 use quorate_base::Error;
-use quorate_base::user_text::{shell_path, shell_word};
+use quorate_base::user_text::shell_word;
 use quorate_cli_core::campaign::CampaignArgs;
 use quorate_cli_core::flag_value_parsers::{one_of, parse_count, parse_duration};
 use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
-use quorate_engine::campaign::Record;
-use quorate_run_crash::{FileSystem, PointFault, RESULTS_SUBFOLDER, Settings, Sweep, Today};
+use quorate_run_crash::{FileSystem, PointFault, Settings, Sweep, Today};
 
-use super::output_folder;
 use crate::commands::caller_args::{CallerArgs, EACH_RUN, chosen_day};
 use crate::commands::known_failures::KnownFailureArgs;
+use crate::commands::output_folder;
 
 const DEPTH: &str = "How much is tried";
 const TIMEOUT_HELP: &str = "How much simulated time the command may take without a fault, and a check or a second run after one";
@@ -93,6 +92,9 @@ pub(crate) struct CrashArgs {
     /// Let a second fault interrupt the recovery from the first
     #[arg(long, help_heading = DEPTH)]
     interrupt_recovery: bool,
+    /// Inject no fault until the command has printed something, as when it has set itself up
+    #[arg(long, help_heading = DEPTH, hide_short_help = true)]
+    after_output: bool,
     /// Stop after this many runs [default: when each fault was tried at each point]
     #[arg(long = "runs", value_name = "N", help_heading = DEPTH)]
     #[arg(value_parser = parse_count::<NonZeroU64>)]
@@ -125,6 +127,7 @@ impl CrashArgs {
         settings.samples = self.samples;
         settings.max_states = self.disk_states;
         settings.interrupts_recovery = self.interrupt_recovery;
+        settings.is_after_output = self.after_output;
         settings.timeout = self.each_run.timeout();
         settings.spin_limit = self.each_run.spin_limit();
         settings.memory_bytes = self.each_run.memory;
@@ -135,41 +138,19 @@ impl CrashArgs {
 
     /// A sweep draws no seeds, and its runs have nothing to shrink.
     pub(super) fn campaign(&self, output: &Output) -> Result<CampaignArgs, Error> {
-        Ok(CampaignArgs {
+        let options = CampaignArgs {
             from: Some(Sweep::FIRST_SEED),
             no_shrink: true,
             seeds: self.seeds,
             time_limit: self.time_limit,
             jobs: self.jobs,
             max_failures: self.max_failures,
-            out: self.output_folder(output)?,
-            resume: self.resumed_path(),
+            out: self.out.clone(),
+            resume: self.resume.clone(),
             junit: self.junit.clone(),
             ..CampaignArgs::default()
-        })
-    }
-
-    /// In a folder of the user's, the results have a subfolder.
-    fn resumed_path(&self) -> Option<PathBuf> {
-        let path = self.resume.clone()?;
-        let within = path.join(RESULTS_SUBFOLDER);
-        Some(if within.is_dir() { within } else { path })
-    }
-
-    fn output_folder(&self, output: &Output) -> Result<PathBuf, Error> {
-        if let Some(path) = &self.resumed_path() {
-            let mut folder = Record::find(path)?;
-            folder.pop();
-            return Ok(folder);
-        }
-        let folder = output_folder::choose(&self.out, self.junit.as_deref())?;
-        if folder != self.out {
-            output.message(format_args!(
-                "the results go to {}, apart from your files",
-                shell_path(&folder)
-            ));
-        }
-        Ok(folder)
+        };
+        output_folder::keep_apart(options, None, output)
     }
 
     /// What `--resume` needs again, each word after a space.
@@ -187,6 +168,9 @@ impl CrashArgs {
         }
         if self.interrupt_recovery {
             text += " --interrupt-recovery";
+        }
+        if self.after_output {
+            text += " --after-output";
         }
         text + &self.each_run.repeated() + " -- " + &command_line(&self.command)
     }

@@ -3,7 +3,6 @@
 mod args;
 mod conclusion;
 pub(super) mod failure;
-mod output_folder;
 mod reporter;
 
 use std::cell::Cell;
@@ -51,7 +50,7 @@ fn find_points(
     quorate_run_core::check_machine()?;
     warn_of_host(output);
     let mut cluster = quorate_run_crash::cluster_of(settings)?;
-    for path in output_folder::written_paths(options) {
+    for path in super::output_folder::written_paths(options) {
         cluster = cluster.without_listing(&path);
     }
     args.known_failures.apply(&mut cluster, resumed)?;

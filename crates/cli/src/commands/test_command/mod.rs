@@ -63,7 +63,7 @@ fn run_campaign(
     request: Option<&Request>,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let mut options = args.campaign();
+    let mut options = options_of(args, output)?;
     if request.is_some_and(Request::is_empty) {
         return Chosen::default().conclude_without_runs(&args.selection, &options, output);
     }
@@ -125,6 +125,17 @@ fn run_campaign(
     let exit =
         campaign::run_with(names, DEFAULT_RUNS, &find, &options, extras, Some(&reporter), output)?;
     Ok(exit.and(own_exit.get()))
+}
+
+/// A test runner finds its tests by listing folders. An empty one has none, and was made for `--out`.
+fn options_of(args: &TestArgs, output: &Output) -> Result<CampaignArgs, Error> {
+    let options = args.campaign();
+    let has_entries = options.out.read_dir().is_ok_and(|mut entries| entries.next().is_some());
+    let is_plain = options.merge.is_empty() && options.shared.is_none();
+    match is_plain && (has_entries || options.resume.is_some()) {
+        true => super::output_folder::keep_apart(options, args.coverage.lcov.as_deref(), output),
+        false => Ok(options),
+    }
 }
 
 fn run_natively(args: &TestArgs, output: &Output) -> Result<NativeRun, Error> {

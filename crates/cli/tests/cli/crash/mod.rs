@@ -3,6 +3,7 @@
 mod checks;
 mod disk;
 mod fixture;
+mod names;
 mod output_folder;
 mod passes;
 mod reader;

@@ -55,3 +55,55 @@ fn a_power_loss_shows_that_a_repeated_sync_has_written_nothing() {
     folder.write("save.sh", "put() { echo new 1<> data && sync data; }; put || put");
     results(&folder, &flags, 0);
 }
+
+#[test]
+fn a_short_append_is_torn_unless_no_page_can_end_within_it() {
+    for (width, code) in [(23, 1), (31, 0)] {
+        let folder = require!(project(&format!("printf '%0{width}d\\n' 1 >> data")));
+        folder.write("data", &format!("{}\n", "0".repeat(width)));
+        let check = format!("test -s data && test $(($(wc -c < data) % {})) = 0", width + 1);
+        results(&folder, &["--faults", "kill", "--check", &check], code);
+    }
+}
+
+#[test]
+fn a_power_loss_takes_a_page_from_the_middle_of_a_write() {
+    let folder = require!(project("dd if=source of=data bs=20480 conv=notrunc,fsync status=none"));
+    folder.write("data", &"o".repeat(20_480));
+    folder.write("source", &"x".repeat(20_480));
+    // It takes the write for whole if both of its ends are there.
+    let check =
+        "test -s data && { test $(head -c1 data)$(tail -c1 data) != xx || cmp data source; }";
+    results(&folder, &["--faults", "power-loss", "--check", check], 1);
+}
+
+#[test]
+fn a_read_fails_if_the_user_judges() {
+    for (after_error, code) in [("true", 1), ("exit 1", 0)] {
+        let script =
+            format!("old=$(cat data) || {after_error}; echo $old new > t; sync t && mv t data");
+        let flags = ["--faults", "io-error", "--check", "grep -q old data"];
+        let found = results(&require!(project(&script)), &flags, code);
+        assert_eq!(found.summary["grid"][0]["point"], "read data");
+        assert_eq!(found.summary["grid"][0]["runs"][0]["result"] == "failed", code == 1);
+    }
+}
+
+#[test]
+fn what_is_read_back_after_a_failed_sync_has_a_name_of_its_own() {
+    let script =
+        "dd if=source of=data conv=notrunc,fsync status=none; cmp -s source data && echo saved";
+    let folder = require!(project(script));
+    folder.write("source", "new\n");
+    let check = r#"test "${QUORATE_OUTPUT#*saved}" = "$QUORATE_OUTPUT" || grep -q new data"#;
+    let found = results(&folder, &["--faults", "io-error", "--check", check], 1);
+    assert_eq!(found.failures[0]["report"]["known_failure"], "trust-in-cache:dd");
+}
+
+#[test]
+fn the_points_can_begin_after_the_first_output() {
+    let folder = require!(project("echo new > data; echo ready; echo 1 > other"));
+    results(&folder, &["--faults", "kill"], 1);
+    let found = results(&folder, &["--faults", "kill", "--after-output"], 0);
+    assert_eq!(found.summary["grid"][0]["point"], "create other");
+}

@@ -391,3 +391,43 @@ fn junit_has_its_changed_and_its_failed_tests_chosen() {
     folder.write("red.xml", &report("SeatTest", "added()", "rerunError"));
     assert_eq!(chosen(&folder, "--failed red.xml -- mvn test"), json!(["SeatTest.added"]));
 }
+
+#[test]
+fn an_exit_code_is_excused_only_if_the_whole_command_passes() {
+    for (condition, code) in [("open > 0", 1), ("!hasOldRun", 0)] {
+        let tests = format!(
+            "package shop\nimport (\"os\"; \"testing\")\nvar open int\nvar hasOldRun bool\n\
+             func TestMain(m *testing.M) {{ m.Run(); if {condition} {{ os.Exit(1) }} }}\n\
+             func TestOld(t *testing.T) {{ hasOldRun = true }}\n"
+        );
+        let folder = require!(project(&["go", "git"], &[GO_MODULE, ("shop_test.go", &tests)]));
+        begin_change(&folder);
+        folder.write("shop_test.go", &format!("{tests}func TestNew(t *testing.T) {{ open++ }}\n"));
+        summary(&folder, "--from 1 --runs 2 --no-shrink --changed base -- go test -vet=off", code);
+    }
+}
+
+#[test]
+fn a_changed_file_of_tests_counts_even_if_it_shows_none() {
+    let suite = "module.exports = size => require('node:test')('empty', () => require('assert').equal(size, 0));";
+    let folder = require!(project(&["node", "git"], &[("contract.js", suite)]));
+    begin_change(&folder);
+    folder.write("cache.test.js", "require('./contract')(1);");
+    summary(&folder, "--from 1 --runs 1 --no-shrink --changed base -- node --test", 1);
+}
+
+#[test]
+fn a_change_within_a_submodule_counts() {
+    let tests = "package shop\nimport \"testing\"\nfunc TestOld(t *testing.T) {}\n";
+    let folder = require!(project(&["go", "git"], &[GO_MODULE]));
+    folder.write("suite/shop_test.go", tests);
+    for words in ["-C suite init -q", "-C suite add .", "-C suite commit -q -m first"] {
+        git(&folder, words);
+    }
+    begin_change(&folder);
+    folder.write("suite/shop_test.go", &format!("{tests}func TestNew(t *testing.T) {{}}\n"));
+    assert_eq!(chosen(&folder, "--changed base -- go test ./..."), json!(["TestNew"]));
+    git(&folder, "-C suite commit -q -a -m second");
+    git(&folder, "commit -q -a -m bump");
+    assert_eq!(chosen(&folder, "--changed base -- go test ./..."), json!(["TestNew"]));
+}

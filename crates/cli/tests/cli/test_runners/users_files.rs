@@ -144,3 +144,15 @@ fn go_leaves_a_profile_of_coverage_alone() {
     assert_untouched(&folder, "go test -coverprofile=settings", 0);
     assert_untouched(&folder, "go test . -coverprofile settings", 0);
 }
+
+#[test]
+fn the_tests_see_an_out_folder_of_the_project_even_if_it_has_older_results() {
+    let folder =
+        require!(project(&[], &[("check.sh", "! ls | grep -qx out || ! ls out | grep -q cart")]));
+    let run =
+        |code| folder.run("test --from 1 --runs 1 --no-shrink -- sh check.sh").expect_code(code);
+    assert!(!run(0).stderr.contains("the results go to"));
+    assert!(!run(0).stderr.contains("the results go to"));
+    folder.write("out/cart.test.js", "");
+    assert!(run(1).stderr.contains("the results go to out/quorate-out"));
+}

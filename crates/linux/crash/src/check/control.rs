@@ -43,7 +43,7 @@ pub(crate) fn control_of_check(
     reference: &Reference,
     faults: &BTreeSet<PointFault>,
 ) -> Noticed {
-    let output = &reference.once.end.ending.output;
+    let ending = &reference.once.end.ending;
     let mut checks = Vec::new();
     for fault in faults {
         let statuses: &[Option<i32>] = match fault {
@@ -53,7 +53,7 @@ pub(crate) fn control_of_check(
             _ => &[Some(0), Some(1)],
         };
         checks.extend(
-            statuses.iter().map(|status| user_check::command(line, Some(*fault), *status, output)),
+            statuses.iter().map(|status| user_check::command(line, Some(*fault), *status, ending)),
         );
     }
     first_noticed(reference, &checks, |ending| !ending.is_success())

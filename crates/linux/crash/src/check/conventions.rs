@@ -8,7 +8,7 @@
 
 use std::path::Path;
 
-const INCIDENTAL_WORDS: [&str; 7] = ["log", "logs", "caches", "pid", "lock", "stamp", "timestamp"];
+const INCIDENTAL_WORDS: [&str; 6] = ["log", "logs", "pid", "lock", "stamp", "timestamp"];
 const LOCK_WORDS: [&str; 5] = ["lock", "lockfile", "locked", "lck", "pid"];
 
 pub(crate) fn is_named_like_lock(path: &Path) -> bool {
@@ -18,10 +18,16 @@ pub(crate) fn is_named_like_lock(path: &Path) -> bool {
 
 /// Whether the file, or a folder that it is in, is called a log, a cache or the like.
 pub(super) fn is_incidental(path: &Path, folder: &Path) -> bool {
+    is_cache(path, folder) || has_word(path, folder, |word| INCIDENTAL_WORDS.contains(&word))
+}
+
+pub(super) fn is_cache(path: &Path, folder: &Path) -> bool {
+    has_word(path, folder, |word| word.ends_with("cache") || word == "caches")
+}
+
+fn has_word(path: &Path, folder: &Path, is_meant: impl Fn(&str) -> bool) -> bool {
     own_names(path, folder).any(|name| {
-        let name = name.to_ascii_lowercase();
-        let mut words = name.split(|it: char| !it.is_ascii_alphabetic());
-        words.any(|word| word.ends_with("cache") || INCIDENTAL_WORDS.contains(&word))
+        name.to_ascii_lowercase().split(|it: char| !it.is_ascii_alphabetic()).any(&is_meant)
     })
 }
 

@@ -48,6 +48,8 @@ impl Observation {
 pub(crate) struct UndisturbedRun {
     pub(crate) end: Observation,
     pub(crate) operations: Vec<FileOperation>,
+    /// Those of the files that it changes.
+    pub(crate) reads: Vec<FileOperation>,
     pub(crate) mapped_files: BTreeSet<PathBuf>,
     /// The names of the processes that have outlived the command for too long.
     pub(crate) killed_programs: BTreeSet<String>,
@@ -163,7 +165,18 @@ impl Reference {
 
     /// The name alone is not enough: a formatter may be given `cache.py`, and a compressor a log.
     pub(super) fn is_expendable(&self, path: &Path) -> bool {
-        self.is_incidental(path) && self.without(path).is_none_or(|run| self.has_worked(&run.end))
+        self.is_incidental(path)
+            && !self.is_kept_record(path)
+            && self.without(path).is_none_or(|run| self.has_worked(&run.end))
+    }
+
+    /// A command that writes a log's old lines again wants them kept. With a cache it only saves time.
+    fn is_kept_record(&self, path: &Path) -> bool {
+        let before = self.before(path);
+        !conventions::is_cache(path, &self.folder)
+            && !before.is_blank()
+            && self.once.history.of(path).is_rewritten
+            && self.after(path).starts_with(&before)
     }
 
     /// A linter may say by its exit code that it has changed a file.

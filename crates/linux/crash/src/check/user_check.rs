@@ -1,5 +1,6 @@
 //! The command of `--check`, and what it is told.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_base::user_text::shell_word;
@@ -57,14 +58,14 @@ impl UserCheck {
 
 /// `fault` is `None` after the undisturbed run.
 pub(crate) fn command_after(line: &str, fault: Option<PointFault>, ending: &Ending) -> Vec<String> {
-    command(line, fault, ending.status.and_then(shell_status), &ending.output)
+    command(line, fault, ending.status.and_then(shell_status), ending)
 }
 
 pub(super) fn command(
     line: &str,
     fault: Option<PointFault>,
     status: Option<i32>,
-    output: &[String],
+    ending: &Ending,
 ) -> Vec<String> {
     vec![
         SHELL.to_owned(),
@@ -73,7 +74,7 @@ pub(super) fn command(
         "check".to_owned(),
         format!("QUORATE_FAULT={}", fault.map_or("none", PointFault::name)),
         format!("QUORATE_STATUS={}", status.map_or("none".to_owned(), |it| it.to_string())),
-        format!("{OUTPUT_VARIABLE}={}", last_output(output)),
+        format!("{OUTPUT_VARIABLE}={}", last_output(ending)),
     ]
 }
 
@@ -90,11 +91,24 @@ fn shell_status(status: ExitStatus) -> Option<i32> {
 }
 
 /// The last whole lines that fit. A part of a line could pass for something that was never printed.
-fn last_output(lines: &[String]) -> String {
+///
+/// A long log on standard error does not push out the last acknowledgements on standard output.
+fn last_output(ending: &Ending) -> String {
+    let lines = &ending.output;
+    let is_data = |at: &usize| !ending.lines_on_stderr.contains(at);
+    let mut kept = BTreeSet::from_iter(last_fitting(lines, 0..lines.len(), MAX_OUTPUT_BYTES));
+    kept.extend(last_fitting(lines, (0..lines.len()).filter(is_data), MAX_OUTPUT_BYTES / 2));
+    Vec::from_iter(kept.into_iter().map(|at| &*lines[at])).join("\n").replace('\0', "")
+}
+
+fn last_fitting(
+    lines: &[String],
+    positions: impl DoubleEndedIterator<Item = usize>,
+    room: usize,
+) -> impl Iterator<Item = usize> {
     let mut bytes = 0;
-    let last_omitted = lines.iter().rposition(|line| {
-        bytes += line.len() + 1;
-        bytes > MAX_OUTPUT_BYTES
-    });
-    lines[last_omitted.map_or(0, |at| at + 1)..].join("\n").replace('\0', "")
+    positions.rev().take_while(move |at| {
+        bytes += lines[*at].len() + 1;
+        bytes <= room
+    })
 }

@@ -21,6 +21,7 @@ pub(super) enum Mistake {
     NoFileSync,
     NoFolderSync,
     IgnoredError,
+    TrustInCache,
 }
 
 impl Mistake {
@@ -36,6 +37,7 @@ impl Mistake {
             Mistake::NoFileSync => "no-file-sync",
             Mistake::NoFolderSync => "no-folder-sync",
             Mistake::IgnoredError => "ignored-error",
+            Mistake::TrustInCache => "trust-in-cache",
         }
     }
 
@@ -51,6 +53,9 @@ impl Mistake {
             Mistake::NoFileSync => "never syncs the file after writing it",
             Mistake::NoFolderSync => "never syncs the folder after changing a name in it",
             Mistake::IgnoredError => "goes on after an error as if the call had succeeded",
+            Mistake::TrustInCache => {
+                "reads back what a failed sync has not written, and builds on it"
+            }
         }
     }
 
@@ -84,6 +89,11 @@ impl Mistake {
                 "check the result of each call and child process, including flush and close",
                 "after a short write, write the rest",
                 "at an error, keep the old file, and exit with a code other than 0",
+            ],
+            Mistake::TrustInCache => &[
+                "after a failed sync, stop using the file",
+                "when it is opened again, read it with O_DIRECT, or write its last data again",
+                "fsync it, and only then go on",
             ],
         }
     }

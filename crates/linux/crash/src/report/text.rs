@@ -140,6 +140,7 @@ fn action(entry: &WindowEntry) -> String {
         OperationKind::Remove => format!("remove {path}"),
         OperationKind::RemoveFolder => format!("remove the folder {path}"),
         OperationKind::ChangeMode => format!("change the mode of {path}"),
+        OperationKind::Read => format!("read {bytes} of {path}"),
     }
 }
 

@@ -14,7 +14,7 @@ use quorate_world::NodeId;
 
 use super::ids::{ProcessId, ThreadId};
 use super::lost_operations::Losses;
-use crate::fault_points::{FileOperation, Onset, OperationFilter, OperationResult};
+use crate::fault_points::{FileOperation, Onset, OperationFilter, OperationKind, OperationResult};
 
 /// No program ever sees this error. Linux has it for calls that begin again too.
 pub(crate) const HELD: Errno = Errno::ERESTART;
@@ -25,6 +25,8 @@ const CHUNK_LEN: usize = 64;
 pub struct FileOperations {
     is_logging: bool,
     chunks: Vec<Arc<Vec<FileOperation>>>,
+    /// The reads of regular files, while somebody keeps them. Each has the number of the next operation.
+    pub reads: Option<Vec<FileOperation>>,
     /// By the simulation's numbers for them.
     pub triggers: BTreeMap<usize, ArmedTrigger>,
     /// The machines whose operations no trigger counts for now.
@@ -100,6 +102,12 @@ impl FileOperations {
         self.is_logging || !self.triggers.is_empty()
     }
 
+    /// Whether a read is an operation now: a trigger waits for one, or has held this one back.
+    pub(super) fn counts_reads(&self) -> bool {
+        self.triggers.values().any(|trigger| trigger.filter.kind == Some(OperationKind::Read))
+            || self.caller.as_ref().is_some_and(|caller| caller.operation.is_some())
+    }
+
     fn open(&mut self) -> Option<&mut OpenOperation> {
         self.caller.as_mut()?.operation.as_mut()
     }
@@ -150,7 +158,7 @@ impl FileOperations {
         }
         if let Some(caller) = &mut self.caller {
             let number = self.is_logging.then_some(operation.number);
-            let cut = operation.middle().filter(|_| onset == Some(Onset::Halfway));
+            let cut = operation.tear().filter(|_| onset == Some(Onset::Halfway));
             let is_held = operation.is_struck && cut.is_none();
             caller.operation = Some(OpenOperation { number, is_held, fails, cut });
         }

@@ -80,6 +80,9 @@ impl FailureNames {
                     Entity::File(path) => Some(format!("{message}:{path}")),
                     _ => None,
                 }));
+                // A check may tell the failures apart that `quorate crash` cannot explain.
+                let kind = message.split_once(':').map(|(kind, _)| kind.to_owned());
+                names.exact.extend(kind.filter(|kind| kind == "unexplained"));
                 names.add_exact(message.clone());
                 names.is_only_kind = false;
             }

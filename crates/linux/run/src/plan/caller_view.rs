@@ -18,6 +18,8 @@ pub(crate) fn of_caller(
     let entries = folder.real.read_dir().into_iter().flatten().flatten();
     let folders = entries.filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
     let outputs = folders.map(|it| it.path()).filter(|it| is_output_folder(it));
+    // Such a folder is the user's, even if it has results from before it was.
+    let outputs = outputs.filter(|it| !it.join(RESULTS_SUBFOLDER).is_dir());
     // On such a disk, what is unlisted cannot even be opened, and a build may have written there too.
     view.unlisted.extend(outputs.filter(|it| !has_host_on_disk || has_only_results(it)));
     view.caller = Some(Caller { home });

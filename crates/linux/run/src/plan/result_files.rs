@@ -16,6 +16,8 @@ pub const REPORT_FILE: &str = "report.json";
 const CAMPAIGN_HEAD: &[u8] = br#"{"format":"quorate-campaign""#;
 /// The folder of each run has these.
 const FILES_OF_RUN: [&str; 3] = ["repro.toml", "trace.jsonl", "index.html"];
+/// `quorate test` has the built tests and the results of `--verify` in these.
+const FOLDERS_OF_TESTS: [&str; 2] = ["programs", "verified"];
 /// Each page that sums up runs has this within its first bytes, unlike a user's page.
 const PAGE_MARK: &str = "<title>quorate: ";
 const PAGE_HEAD_BYTES: u64 = 512;
@@ -24,6 +26,13 @@ const PAGE_HEAD_BYTES: u64 = 512;
 pub(super) fn is_output_folder(folder: &Path) -> bool {
     head_of(&folder.join("campaign.json"), CAMPAIGN_HEAD.len() as u64) == CAMPAIGN_HEAD
         || FILES_OF_RUN.iter().all(|name| folder.join(name).exists())
+}
+
+/// Whether a folder has anything but results, and the folders of whole campaigns.
+#[must_use]
+pub fn has_files_of_user(folder: &Path) -> bool {
+    let mut entries = folder.read_dir().into_iter().flatten().flatten().map(|it| it.path());
+    entries.any(|path| !is_result(&path) && !is_output_folder(&path))
 }
 
 pub(super) fn has_only_results(folder: &Path) -> bool {
@@ -43,6 +52,7 @@ pub fn is_result(path: &Path) -> bool {
     name.ends_with(".html") && path.is_file() && is_page(path)
         || name.starts_with("campaign") && name.ends_with(".json") && is_record(path)
         || name == "shrunk" && path.is_dir() && are_entries_results(path)
+        || FOLDERS_OF_TESTS.contains(&&*name) && path.parent().is_some_and(is_output_folder)
         || run.join("repro.toml").is_file()
 }
 

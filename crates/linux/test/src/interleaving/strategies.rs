@@ -386,7 +386,9 @@ impl<'a> Draw<'a> {
         let id =
             fraction.choose(&Vec::from_iter(self.profile.readings.iter().copied().zip(weights)));
         let hits = 0..self.profile.places[&id].hits;
-        let skips = fraction.choose(&Vec::from_iter(hits.map(|skips| (skips, 1))));
+        // The first readings of a loop are special, while the later ones are all alike.
+        let weight = |skips: u32| u64::from(hits.end.div_ceil(skips + 1));
+        let skips = fraction.choose(&Vec::from_iter(hits.clone().map(|it| (it, weight(it)))));
         let longest = self.budget;
         self.length = Length::Long;
         self.add(id, |rule| {

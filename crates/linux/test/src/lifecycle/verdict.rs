@@ -1,5 +1,7 @@
 //! Judges the command of a test that has ended, and says which test has failed and why.
 
+use std::sync::Arc;
+
 use quorate_engine::campaign::Case;
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
@@ -7,8 +9,9 @@ use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, quote};
 use quorate_run_core::failures::headline;
 use quorate_run_core::plan::Plan;
+use quorate_run_core::plan::run_mode::RunMode;
 use quorate_run_core::plan::test_control::TestOrder;
-use quorate_run_core::simulation::{Context, RunResult};
+use quorate_run_core::simulation::{Context, RunResult, simulate};
 
 use super::adapter_files::Reported;
 use super::quoting::shown;
@@ -58,7 +61,7 @@ pub(super) fn judge(
         let failed = without_unchosen(cx.plan, results.failed, &reported, findings);
         return judge_success(cx, &failed, retry, findings);
     } else if fails_after_tests(status, &results)
-        && is_only_incomplete(&cx.plan.tests.order, &lines)
+        && is_only_incomplete(&cx.plan.tests.order, &lines, || fails_when_whole(cx.plan))
     {
         return Ok(());
     }
@@ -197,13 +200,28 @@ fn fails_after_tests(status: ExitStatus, results: &TestResults) -> bool {
 }
 
 /// A command may fail because quorate has left tests out. Even a list of all lacks those that skip
-/// themselves, so it can miss a threshold of coverage.
-fn is_only_incomplete(order: &TestOrder, lines: &[String]) -> bool {
+/// themselves, so it can miss a threshold of coverage. Any other complaint counts if the command has
+/// one with all of its tests too.
+fn is_only_incomplete(
+    order: &TestOrder,
+    lines: &[String],
+    fails_when_whole: impl FnOnce() -> bool,
+) -> bool {
     let is_fatal = |line: &String| FATAL_REPORTS.iter().any(|it| line.contains(*it));
     if order.only.is_none() || lines.iter().any(is_fatal) {
         return false;
     }
-    misses_coverage(lines) || !order.lists_all && !test_output::has_crash(lines)
+    misses_coverage(lines)
+        || !order.lists_all && !test_output::has_crash(lines) && !fails_when_whole()
+}
+
+/// Whether the command fails by itself, and not by a test, if none is left out. What cannot run
+/// excuses nothing.
+fn fails_when_whole(plan: &Plan) -> bool {
+    let mut whole = plan.clone();
+    whole.tests.order = TestOrder::default();
+    let run = simulate(&Arc::new(whole), RunMode::FromStart { is_traced: false, until: None });
+    run.map_or(true, |run| run.outcome.failure.is_some_and(|it| it.violation == "ProgramFailed"))
 }
 
 /// These are the words of Jest, Vitest, nyc, c8, coverage.py and pytest-cov.
@@ -272,8 +290,9 @@ fn leaving_tests_out_excuses_no_crash_and_no_race() {
         ("Traceback (most recent call last):\n  File \"a.py\", line 1\nKeyError: 1", false, false),
     ] {
         let lines = Vec::from_iter(output.lines().map(str::to_owned));
-        assert_eq!(is_only_incomplete(&part, &lines), excuses_part, "{output}");
-        assert_eq!(is_only_incomplete(&all, &lines), excuses_all, "{output}");
-        assert!(!is_only_incomplete(&TestOrder::default(), &lines), "{output}");
+        assert_eq!(is_only_incomplete(&part, &lines, || false), excuses_part, "{output}");
+        assert_eq!(is_only_incomplete(&all, &lines, || false), excuses_all, "{output}");
+        assert!(!is_only_incomplete(&TestOrder::default(), &lines, || false), "{output}");
+        assert_eq!(is_only_incomplete(&part, &lines, || true), excuses_all, "{output}");
     }
 }

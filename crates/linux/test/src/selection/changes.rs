@@ -92,6 +92,11 @@ fn changed_files(root: &Path, ancestor: &str) -> Result<Changes, String> {
                 text: String::new(),
             });
         }
+        if root.join(path).join(".git").exists() {
+            let inner = changes_of_submodule(root, ancestor, path)?;
+            files.extend(inner.files);
+            has_other_tests |= inner.has_other_tests;
+        }
         let Some(file) = own_file(root, path) else { continue };
         let Some(language) = Language::of(&file) else {
             has_other_tests |= is_named_for_tests(Path::new(path));
@@ -106,6 +111,17 @@ fn changed_files(root: &Path, ancestor: &str) -> Result<Changes, String> {
     }
     files.extend(users_of_helpers(root, &files)?);
     Ok(Changes { files, has_other_tests })
+}
+
+/// All of its files are new if it was not there, or if its clone lacks the commit that it had.
+fn changes_of_submodule(root: &Path, ancestor: &str, path: &OsStr) -> Result<Changes, String> {
+    let folder = root.join(path);
+    let line = |output: Vec<u8>| text_of(&output).trim().to_owned();
+    let entry = [ancestor.as_bytes(), b":", path.as_bytes()].concat();
+    let old = git(root, &[OsStr::new("rev-parse"), OsStr::from_bytes(&entry)]).map(line);
+    let old = old.ok().filter(|commit| git(&folder, &["cat-file", "-e", commit]).is_ok());
+    let empty_tree = || git(&folder, &["hash-object", "-t", "tree", "/dev/null"]).map(line);
+    changed_files(&folder, &old.map_or_else(empty_tree, Ok)?)
 }
 
 /// Runners find tests by these marks, so a new name with other marks may switch a file's tests on.

@@ -124,7 +124,7 @@ fn parse(text: &str) -> Result<Option<Vec<ReportedCase>>, String> {
     reader.config_mut().allow_dangling_amp = true;
     let mut cases = Vec::new();
     let mut open: Vec<String> = Vec::new();
-    let mut has_root = false;
+    let (mut has_root, mut is_of_pytest) = (false, false);
     loop {
         let (element, has_content) = match reader.read_event() {
             Ok(Event::Start(element)) => (element, true),
@@ -153,7 +153,17 @@ fn parse(text: &str) -> Result<Option<Vec<ReportedCase>>, String> {
         if name == "testcase" {
             let classname = attribute(&element, "classname");
             let name = attribute(&element, "name");
-            cases.push(ReportedCase { classname, name, has_failed: false });
+            // pytest's names are unique, and it writes an attempt that has failed as an empty case.
+            let is_retried = |last: &&mut ReportedCase| {
+                is_of_pytest && last.classname == classname && last.name == name
+            };
+            if let Some(last) = cases.last_mut().filter(is_retried) {
+                last.has_failed = true;
+            } else {
+                cases.push(ReportedCase { classname, name, has_failed: false });
+            }
+        } else if name == "testsuite" {
+            is_of_pytest = attribute(&element, "name") == "pytest";
         } else if open.last().is_some_and(|parent| parent == "testcase")
             && let Some(case) = cases.last_mut()
         {
@@ -166,4 +176,13 @@ fn parse(text: &str) -> Result<Option<Vec<ReportedCase>>, String> {
 fn attribute(element: &BytesStart<'_>, name: &str) -> String {
     let Ok(Some(attribute)) = element.try_get_attribute(name) else { return String::new() };
     unescape(&attribute.value).map_or_else(|_| attribute.value.to_string(), String::from)
+}
+
+#[test]
+fn only_pytest_writes_a_failed_attempt_as_a_second_case() {
+    for (suite, failed) in [("pytest", &[true][..]), ("jest tests", &[false, false])] {
+        let case = r#"<testcase classname="test_lot" name="test_draw"/>"#;
+        let cases = parse(&format!(r#"<testsuite name="{suite}">{case}{case}</testsuite>"#));
+        assert_eq!(Vec::from_iter(cases.unwrap().unwrap().iter().map(|it| it.has_failed)), failed);
+    }
 }

@@ -23,7 +23,7 @@ pub(super) struct Touched {
     language: Language,
     /// That of a class of Java, with its last dot.
     package: String,
-    /// There are none for a whole file of JavaScript.
+    /// There are none for a whole file of JavaScript or Python.
     names: Names,
     /// Otherwise it may have tests that its source does not show, such as inherited ones.
     pub(super) is_test: bool,
@@ -96,6 +96,13 @@ impl<'a> Comparison<'a> {
         let SourceFile { path, language, text, .. } = self.file;
         let package = text.lines().find_map(|line| line.strip_prefix("package "));
         let package = package.map(|it| format!("{}.", it.trim().trim_end_matches(';')));
+        let of = |names, is_test| Touched {
+            file: path.canonicalize().unwrap_or_else(|_| path.clone()),
+            language: *language,
+            package: package.clone().unwrap_or_default(),
+            names,
+            is_test,
+        };
         let mut touched = Vec::new();
         for names in self.changes() {
             let definition = &self.new.0[names];
@@ -107,20 +114,32 @@ impl<'a> Comparison<'a> {
                 Language::Python => self.is_test_file || definition.code.contains(">>> "),
                 _ => definition.kind == Kind::Group && self.is_test_file,
             };
-            // The file itself stands for the tests that its outline has missed.
-            let is_wanted = !names.is_empty()
-                || *language == Language::JavaScript && is_misread(text, *language);
-            if is_wanted && (is_test || may_have_tests) {
-                touched.push(Touched {
-                    file: path.canonicalize().unwrap_or_else(|_| path.clone()),
-                    language: *language,
-                    package: package.clone().unwrap_or_default(),
-                    names: names.clone(),
-                    is_test,
-                });
+            if !names.is_empty() && (is_test || may_have_tests) {
+                touched.push(of(names.clone(), is_test));
             }
         }
+        touched.extend(self.may_hide_changed_tests().then(|| of(Names::new(), false)));
         touched
+    }
+
+    /// A script can make tests in any way, as by a shared suite, or be one itself. Its file then
+    /// stands for those that the outline has missed.
+    fn may_hide_changed_tests(&self) -> bool {
+        let SourceFile { language, text, old_text, .. } = self.file;
+        let shows_tests = self.new.0.values().any(|it| it.kind == Kind::Test);
+        let changes = self.changes();
+        let is_whole_changed = changes.iter().any(|names| names.is_empty());
+        self.is_test_file
+            && !text.trim().is_empty()
+            && text != old_text
+            && match language {
+                Language::JavaScript => {
+                    is_whole_changed
+                        || !changes.is_empty() && (!shows_tests || is_misread(text, *language))
+                }
+                Language::Python => !changes.is_empty() && !shows_tests,
+                _ => false,
+            }
     }
 }
 
@@ -159,14 +178,16 @@ impl Touched {
         let likeness = |test: &ListedTest| match self.language {
             Language::Go => (test.name == self.names[0]).then_some(Likeness::Same),
             Language::Rust => self.likeness_in_rust(&test.name, target),
+            Language::Python | Language::JavaScript if self.names.is_empty() => {
+                // A runner may give a test the file of the shared suite that has made it.
+                let otherwise = self.is_run_by_its_name().then_some(Likeness::SameGroup);
+                self.is_file_of(test).then_some(Likeness::Same).or(otherwise)
+            }
             Language::Python => self.likeness_in_python(test),
             Language::Java => {
                 let name = test.name.split(['(', '[']).next().unwrap_or_default();
                 let own = words_of(&format!("{}{}", self.package, self.names.join(".")));
                 words_of(name).starts_with(&own).then_some(Likeness::Same)
-            }
-            Language::JavaScript if self.names.is_empty() => {
-                self.is_file_of(test).then_some(Likeness::Same)
             }
             Language::JavaScript => {
                 let patterns = titles.iter().flatten().filter(|_| self.is_file_of(test));
@@ -174,6 +195,13 @@ impl Touched {
             }
         };
         listing.tests.iter().enumerate().filter_map(|(at, it)| Some((at, likeness(it)?))).collect()
+    }
+
+    /// Runners look for such names, unlike those of the helpers in a folder of tests.
+    fn is_run_by_its_name(&self) -> bool {
+        let stem = self.file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
+        stem.starts_with("test_")
+            || [".test", ".spec", "_test", "-test"].iter().any(|it| stem.ends_with(it))
     }
 
     fn is_file_of(&self, test: &ListedTest) -> bool {

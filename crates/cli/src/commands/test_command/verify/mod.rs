@@ -49,9 +49,9 @@ pub(super) fn run(failure: &Path, args: &TestArgs, output: &Output) -> Result<Ex
         Error::with_remedy(what, "try it on the new build with 'quorate replay'")
     })?;
     let mut diagnosis = Diagnosis::read_beside(&file)?;
-    let options = args.campaign();
+    let options = super::options_of(args, output)?;
     let command = command_of(&stored, failure, args)?;
-    let programs = build(&command, &settings, args, output)?;
+    let programs = build(&command, &settings, args, &options.out, output)?;
 
     let interrupt = Interrupt::listen()?;
     let mut results = interrupt.cancelling(|| search(&stored, &diagnosis, &programs, &options))?;
@@ -112,13 +112,13 @@ fn build(
     command: &[String],
     settings: &Settings,
     args: &TestArgs,
+    out: &Path,
     output: &Output,
 ) -> Result<Vec<Cluster>, Error> {
     quorate_run_core::check_machine()?;
     let campaign = CampaignSettings { command: Some(command.to_vec()), ..Default::default() };
     let line = Vec::from_iter(command.iter().map(shell_word)).join(" ");
     output.message(format_args!("verifying with: {line}"));
-    let out = &args.campaign().out;
     let mut programs = Vec::new();
     for target in prepare(command, &settings.environment, out, &|text| output.message(text))? {
         let mut program = cluster_of(&target, settings, &campaign).without_listing(out);

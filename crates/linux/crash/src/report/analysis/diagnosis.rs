@@ -40,6 +40,7 @@ impl<'a> Diagnosis<'a> {
         // The first that applies is the cause. A program that truncates a file seldom syncs it
         // either, but a sync would not save it.
         let rules = [
+            (Mistake::TrustInCache, harm.sync_of_bytes_read_back()),
             (Mistake::IgnoredError, harm.ignored_error()),
             (Mistake::RemoveJournalTooEarly, harm.early_removal_of_journal()),
             (Mistake::TruncateInPlace, in_place.filter(|it| it.kind == Truncate)),
@@ -71,6 +72,20 @@ struct Harm<'a, 'b> {
 impl<'a> Harm<'a, '_> {
     fn operations(&self) -> impl DoubleEndedIterator<Item = &'a FileOperation> {
         self.history.iter().copied()
+    }
+
+    /// The failed sync, if the cache has since given the program bytes that the disk lacks.
+    fn sync_of_bytes_read_back(&self) -> Option<&'a FileOperation> {
+        let sync = self.operations().find(|it| it.kind.is_sync() && has_met_fault(it))?;
+        let mut lost = self.operations().filter(|it| it.is_lost && it.number < sync.number);
+        let is_read_back = |write: &FileOperation| {
+            self.evidence.reads.iter().any(|read| {
+                read.inode == write.inode
+                    && read.bytes.start < write.bytes.end
+                    && write.bytes.start < read.bytes.end
+            })
+        };
+        lost.any(is_read_back).then_some(sync)
     }
 
     fn ignored_error(&self) -> Option<&'a FileOperation> {

@@ -15,6 +15,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) variant: Option<Variant>,
     /// The log until the last command that a fault has struck was over.
     pub(crate) operations: &'a [FileOperation],
+    /// The command's reads after a failed sync, if a power loss follows that.
+    pub(crate) reads: &'a [FileOperation],
     /// The operations from this number on are those of an interrupted recovery.
     pub(crate) recovery_start: usize,
     /// How the user's command has ended, and the files after the last fault.

@@ -31,6 +31,11 @@ const MAX_FILES: usize = 2;
 const MAX_LISTED_SUSPECTS: usize = 6;
 const MAX_OUTPUT_LINES: usize = 3;
 const MAX_OUTPUT_CHARS: usize = 120;
+/// What a user's own check prints is all that they have of its reasons.
+const MAX_CHECK_LINES: usize = 8;
+const MAX_CHECK_CHARS: usize = 400;
+const NAME_PREFIX: &str = "quorate-failure:";
+const UNEXPLAINED: &str = "unexplained";
 /// An excerpt comes from this first part of a file. Stores reserve files that no memory could hold.
 const MAX_READ_BYTES: usize = 64 << 20;
 
@@ -46,16 +51,16 @@ impl FailureReport {
         let diagnosis = culprit.and_then(|it| it.diagnosis);
         let steps = diagnosis.iter().flat_map(|it| it.mistake.safe_sequence());
         let in_window = if culprit.is_some() { files } else { &undecided };
-        let later = finding.ending.as_ref().map(later_command);
         let is_of_check =
             matches!(finding.kind, FindingKind::CheckFailed | FindingKind::CheckHangs);
+        let later = finding.ending.as_ref().map(|it| later_command(it, is_of_check));
         let is_of_reader =
             matches!(finding.kind, FindingKind::ReaderFails | FindingKind::ReaderLacksData);
         let wrong_lines =
             finding.lines.iter().filter(|_| finding.kind == FindingKind::ReaderLacksData);
         FailureReport {
-            known_failure: name_of(culprit),
-            headline: headline(finding.kind, files, evidence),
+            known_failure: name_of_failure(finding, culprit),
+            headline: headline(finding, files, evidence),
             fault: evidence.fault,
             variant: evidence.variant,
             mistake: diagnosis.map(|it| it.mistake),
@@ -129,11 +134,31 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
     vec![Suspect { files: finding.files.clone(), diagnosis }]
 }
 
+/// A check may name its failure. That name stands in for the diagnosis if the operations show none.
+fn name_of_failure(finding: &Finding, culprit: Option<&Suspect<'_>>) -> String {
+    match (name_given_by(finding), name_of(culprit)) {
+        (Some(given), own) if own == UNEXPLAINED || !given.starts_with(UNEXPLAINED) => {
+            in_one_line(given)
+        }
+        (_, own) => own,
+    }
+}
+
+fn name_given_by(finding: &Finding) -> Option<&str> {
+    let ending = finding.ending.as_ref().filter(|_| finding.kind == FindingKind::CheckFailed)?;
+    ending.output.iter().rev().find_map(|line| given_name(line))
+}
+
+fn given_name(line: &str) -> Option<&str> {
+    let name = line.strip_prefix(NAME_PREFIX)?.trim();
+    (!name.is_empty() && !name.contains(char::is_whitespace)).then_some(name)
+}
+
 /// It has no path, line or fault, so that it outlasts changes of the program and of its input.
 fn name_of(suspect: Option<&Suspect<'_>>) -> String {
     let Some(diagnosis) = suspect.and_then(|it| it.diagnosis) else {
         let is_left_over = suspect.and_then(|it| it.files.first()).is_some_and(is_left_over);
-        return if is_left_over { "left-over-file" } else { "unexplained" }.to_owned();
+        return if is_left_over { "left-over-file" } else { UNEXPLAINED }.to_owned();
     };
     match diagnosis.program() {
         Some(program) => format!("{}:{}", diagnosis.mistake.name(), in_one_line(program)),
@@ -145,7 +170,10 @@ fn is_left_over(file: &HarmedFile) -> bool {
     file.before.is_none() && file.expected.is_none()
 }
 
-fn headline(kind: FindingKind, files: &[HarmedFile], evidence: &Evidence<'_>) -> String {
+fn headline(finding: &Finding, files: &[HarmedFile], evidence: &Evidence<'_>) -> String {
+    let kind = finding.kind;
+    let given = name_given_by(finding).filter(|name| !name.starts_with(UNEXPLAINED));
+    let reported = given.map(|name| format!("the check reports '{}'", in_one_line(name)));
     let fault = match evidence.fault {
         PointFault::Kill => "a kill",
         PointFault::Interrupt => "Ctrl-C",
@@ -164,7 +192,7 @@ fn headline(kind: FindingKind, files: &[HarmedFile], evidence: &Evidence<'_>) ->
         FindingKind::ReaderFails => Some("the reader fails"),
         FindingKind::ReaderLacksData => Some("the reader misses data"),
         FindingKind::WorkNotDone(_) => Some("the command exits with 0"),
-        FindingKind::CheckFailed => Some("the check fails"),
+        FindingKind::CheckFailed => Some(reported.as_deref().unwrap_or("the check fails")),
         FindingKind::CheckHangs => Some("the check hangs"),
     };
     let paths = Vec::from_iter(files.iter().map(|it| short_path(&evidence.shown(&it.path))));
@@ -226,12 +254,17 @@ fn shortened(wrong: &WrongLine) -> WrongLine {
     }
 }
 
-fn later_command(ending: &Ending) -> LaterCommand {
-    let lines = Vec::from_iter(ending.output.iter().filter(|line| !line.trim().is_empty()));
-    let last = &lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..];
+fn later_command(ending: &Ending, is_check: bool) -> LaterCommand {
+    let (count, chars) = match is_check {
+        true => (MAX_CHECK_LINES, MAX_CHECK_CHARS),
+        false => (MAX_OUTPUT_LINES, MAX_OUTPUT_CHARS),
+    };
+    let is_shown = |line: &&String| !line.trim().is_empty() && given_name(line).is_none();
+    let lines = Vec::from_iter(ending.output.iter().filter(is_shown));
+    let last = &lines[lines.len().saturating_sub(count)..];
     LaterCommand {
         exit_code: ending.status.and_then(|status| status.code()),
         hangs: ending.status.is_none(),
-        output: last.iter().map(|line| excerpt(line, MAX_OUTPUT_CHARS)).collect(),
+        output: last.iter().map(|line| excerpt(line, chars)).collect(),
     }
 }

@@ -28,9 +28,10 @@ pub(super) fn find<'a>(evidence: &Evidence<'a>, output: &[String]) -> Vec<Suspec
     let mut files = affected_files(evidence);
     // A check can miss a file without asking for it, as when it lists a folder.
     files.retain(|it| it.found.is_none() || evidence.checked_paths.contains(&it.path));
-    let words = BTreeSet::from_iter(output.iter().flat_map(|line| file_names_in(line)));
     prefer(&mut files, |it| {
-        it.path.file_name().is_some_and(|name| words.contains(&*name.to_string_lossy()))
+        it.path
+            .file_name()
+            .is_some_and(|name| output.iter().any(|line| names(line, &name.to_string_lossy())))
     });
     prefer(&mut files, |it| evidence.checked_paths.contains(&it.path));
     // Temporary files are left over at nearly every point.
@@ -81,9 +82,13 @@ fn removed_original(copy: &HarmedFile, evidence: &Evidence<'_>) -> Option<Harmed
     })
 }
 
-fn file_names_in(line: &str) -> impl Iterator<Item = &str> {
-    let words = line.split(|it: char| it.is_whitespace() || "/'\"`‘’:,;()[]".contains(it));
-    words.map(|word| word.trim_end_matches('.'))
+/// Whether a line has this name of a file, other than as a part of a longer one.
+fn names(line: &str, name: &str) -> bool {
+    let is_of_name = |it: char| it.is_alphanumeric() || "_-.~".contains(it);
+    line.match_indices(name).any(|(at, _)| {
+        let after = line[at + name.len()..].trim_start_matches('.');
+        !line[..at].ends_with(is_of_name) && !after.starts_with(is_of_name)
+    })
 }
 
 /// Keeps only the files with a property, if there are any.

@@ -55,7 +55,9 @@ fn entry(operation: &FileOperation, is_mistake: bool, evidence: &Evidence<'_>) -
     };
     let range = &operation.bytes;
     let bytes = match operation.kind {
-        OperationKind::Write | OperationKind::Allocate => Some(range.end - range.start),
+        OperationKind::Write | OperationKind::Allocate | OperationKind::Read => {
+            Some(range.end - range.start)
+        }
         OperationKind::Truncate => Some(range.end),
         _ => None,
     };

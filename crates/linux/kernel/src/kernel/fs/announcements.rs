@@ -29,12 +29,43 @@ impl Storage {
         if !self.tree[id].is_on_disk {
             return Ok(());
         }
-        self.announce_with(world, kind, |operation| {
-            operation.path = self.logged_path(id);
-            operation.inode = self.tree[id].number;
-            operation.old_len = self.tree[id].len();
-            operation.bytes = bytes;
-        })
+        self.announce_with(world, kind, |operation| self.describe(id, bytes, operation))
+    }
+
+    /// Fails if a trigger has aimed an error at this read. At the end of a file no disk is asked.
+    pub(crate) fn announce_read(
+        &mut self,
+        world: &mut World,
+        id: InodeId,
+        offset: u64,
+        len: usize,
+    ) -> Result<(), Errno> {
+        let operations = &world.file_operations;
+        let bytes = offset..self.tree[id].len().min(offset + len as u64);
+        let is_counted = operations.counts_reads();
+        if !self.tree[id].is_on_disk
+            || bytes.is_empty()
+            || !is_counted && operations.reads.is_none()
+        {
+            return Ok(());
+        }
+        let Some(mut read) = self.new_operation(world, OperationKind::Read) else { return Ok(()) };
+        self.describe(id, bytes, &mut read);
+        if let Some(reads) = &mut world.file_operations.reads {
+            reads.push(read.clone());
+        }
+        if is_counted {
+            self.announce_with(world, OperationKind::Read, |operation| *operation = read)?;
+            self.disks[self.node].check_trigger(world)?;
+        }
+        Ok(())
+    }
+
+    fn describe(&self, id: InodeId, bytes: Range<u64>, operation: &mut FileOperation) {
+        operation.path = self.logged_path(id);
+        operation.inode = self.tree[id].number;
+        operation.old_len = self.tree[id].len();
+        operation.bytes = bytes;
     }
 
     /// For an operation that gives the file `id` a name, or takes it. `old` is the name that it leaves.
@@ -81,15 +112,10 @@ impl Storage {
         self.tree.path_on(self.node, id).unwrap_or_else(|| self.tree.last_path_of(id))
     }
 
-    /// `describe` is called only if somebody watches, since a path is costly to find.
-    fn announce_with(
-        &self,
-        world: &mut World,
-        kind: OperationKind,
-        describe: impl FnOnce(&mut FileOperation),
-    ) -> Result<(), Errno> {
-        let Some(caller) = &world.file_operations.caller else { return Ok(()) };
-        let mut operation = FileOperation {
+    /// `None` unless somebody watches.
+    fn new_operation(&self, world: &World, kind: OperationKind) -> Option<FileOperation> {
+        let caller = world.file_operations.caller.as_ref()?;
+        Some(FileOperation {
             number: world.file_operations.len(),
             time: world.now,
             node: self.node,
@@ -106,7 +132,17 @@ impl Storage {
             printed_bytes: world.printed.bytes,
             is_struck: false,
             is_lost: false,
-        };
+        })
+    }
+
+    /// `describe` is called only if somebody watches, since a path is costly to find.
+    fn announce_with(
+        &self,
+        world: &mut World,
+        kind: OperationKind,
+        describe: impl FnOnce(&mut FileOperation),
+    ) -> Result<(), Errno> {
+        let Some(mut operation) = self.new_operation(world, kind) else { return Ok(()) };
         describe(&mut operation);
         if world.file_operations.release(operation.inode) {
             return Ok(());

@@ -11,17 +11,21 @@
 //!    files.
 //! 2. Nothing survives that was not synced.
 //! 3. On `posix`, files have their new lengths, and hold zeros.
-//! 4. Everything survives, and then only the data.
-//! 5. Single choices take turns, beginning with the latest change. The journal ends there, or on
+//! 4. Of a file with many unsynced pages, one is lost that is neither the first nor the last. Each
+//!    moment draws another.
+//! 5. Everything survives, and then only the data.
+//! 6. Single choices take turns, beginning with the latest change. The journal ends there, or on
 //!    `posix` only that change is lost. One file or one page is lost, or is the only one written.
 //!    The writes end there, or an overwrite is torn in its middle.
-//! 6. Each choice for metadata is paired with each one for data.
+//! 7. Each choice for metadata is paired with each one for data.
 //!
 //! The file system has the last word. Before ext4 renames a file over another, it begins to write
 //! it and records its length. So no state has that file empty, but one has it full of zeros.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+
+use quorate_world::TraceHash;
 
 use super::Storage;
 use super::inode::SuperblockId;
@@ -38,6 +42,8 @@ pub(super) struct Candidates {
     writes: Vec<u64>,
     /// New blocks are seen whole and in their order. Only the other writes are torn, or overtake.
     overwrites: Vec<u64>,
+    /// For each file with three unsynced pages or more, a write to one of the inner ones.
+    inner_pages: Vec<u64>,
     /// The writes to files that have nothing left to lose once all metadata is kept, as after a
     /// replacement by a rename on ext4.
     superseded: BTreeSet<u64>,
@@ -56,6 +62,7 @@ impl Candidates {
             }
             all.files.extend(file.changes().max());
             all.writes.extend(file.changes());
+            all.inner_pages.extend(draw_inner(&Vec::from_iter(file.last_changes())));
             match all.is_ordered {
                 true => all.overwrites.extend(file.overwrites()),
                 false => all.overwrites.extend(file.changes()),
@@ -73,7 +80,10 @@ impl Candidates {
         let data_first = LossState { metadata: KeptMetadata::Before(0), data: KeptData::All };
         let extremes = [LossState::DATA_LOST, LossState::ALL_LOST].into_iter().chain(zeros);
         let single = self.ranks().flat_map(|rank| self.single_choices(rank));
-        extremes.chain([LossState::ALL_KEPT, data_first]).chain(single).chain(self.pairs())
+        let hole = self.inner_pages.iter().max().map(|write| KeptData::AllButPage(*write));
+        let hole = hole.filter(|data| !self.is_superseded(*data)).map(with_all_metadata);
+        let first = extremes.chain(hole).chain([LossState::ALL_KEPT, data_first]);
+        first.chain(single).chain(self.pairs())
     }
 
     /// The kinds of choices take turns, so that each shows within a small bound.
@@ -132,6 +142,14 @@ impl Candidates {
         ];
         choices.into_iter().flatten()
     }
+}
+
+/// The draw depends only on the writes, so each list of a moment has the same.
+fn draw_inner(writes: &[u64]) -> Option<u64> {
+    let [_, inner @ .., last] = writes else { return None };
+    let mut hash = TraceHash::EMPTY;
+    hash.mix(*last);
+    Some(inner[hash.value().checked_rem(inner.len() as u64)? as usize])
 }
 
 fn with_all_metadata(data: KeptData) -> LossState {

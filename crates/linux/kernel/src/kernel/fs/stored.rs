@@ -143,7 +143,12 @@ impl Stored {
         self.dirty.values().flatten().map(|version| version.change)
     }
 
-    /// Those of them that go to a page with a place on the disk.
+    /// The last of them for each page, in the order of the pages.
+    pub(super) fn last_changes(&self) -> impl Iterator<Item = u64> {
+        self.dirty.values().filter_map(|versions| Some(versions.last()?.change))
+    }
+
+    /// Those that go to a page with a place on the disk.
     pub(super) fn overwrites(&self) -> impl Iterator<Item = u64> {
         let placed = self
             .dirty

@@ -87,6 +87,9 @@ pub(super) fn read(call: &mut Call<'_>, id: FileId, offset: Option<u64>, into: &
     }
     check_transfer(call, inode, flags, at, into)?;
     let (storage, world) = call.storage();
+    if is_regular {
+        storage.announce_read(world, inode, at, into.len())?;
+    }
     let count = in_parts(into.len(), |moved| {
         let len = PART_BYTES.min(into.len() - moved);
         into.write_mapped(moved, &storage.read(world, id, Some(at + moved as u64), len)?)

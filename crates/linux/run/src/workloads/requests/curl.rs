@@ -176,6 +176,12 @@ impl Parts {
         }
         let accepted = if self.is_json { "application/json" } else { "*/*" };
         let mut headers = self.headers;
+        // curl adds the boundary of its form to a type of the user's.
+        for (name, value) in headers.iter_mut().filter(|_| !self.form.is_empty()) {
+            if name.eq_ignore_ascii_case("content-type") && !value.is_empty() {
+                *value += &format!("; boundary={BOUNDARY}");
+            }
+        }
         for (name, value) in [
             ("User-Agent", Some("quorate".to_owned())),
             ("Accept", Some(accepted.to_owned())),
@@ -262,4 +268,12 @@ fn form_part(text: &str, directory: Option<&Path>) -> Result<String, Mistake> {
         head.extend(content_type.map(|it| format!("\r\nContent-Type: {it}")));
     }
     Ok(format!("--{BOUNDARY}\r\n{head}\r\n\r\n{contents}\r\n"))
+}
+
+#[test]
+fn a_form_keeps_its_boundary_beside_a_type_of_the_users() {
+    let words = ["curl", "-H", "Content-Type: multipart/form-data", "-F", "a=1", "http://shop/"];
+    let request = read(&words.map(str::to_owned), Path::new(".")).ok().expect("it is a request");
+    let expected = format!("multipart/form-data; boundary={BOUNDARY}");
+    assert_eq!(http::header(&request.headers, "content-type"), Some(&*expected));
 }

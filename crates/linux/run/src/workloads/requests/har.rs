@@ -104,7 +104,7 @@ pub(crate) fn add_to(
     for position in 0..all.len() {
         let (mut request, answer) = all[position].clone();
         let is_get = request.method == "GET";
-        let is_login = !is_get && is_login(&request);
+        let is_login = !is_get && is_login(&request, &all[position + 1..]);
         if is_login || is_get && written.is_empty() {
             let is_needed = pass_on_secrets(&request, &answer, &mut all[position + 1..]);
             // A user may have tried twice, but a page with a form has a new token each time.
@@ -192,10 +192,18 @@ fn has_segment(url: &str, names: &[&str]) -> bool {
     path.split('/').any(|segment| names.contains(&segment))
 }
 
-fn is_login(request: &Request) -> bool {
+/// A path such as `/sessions` may also be that of a collection. A later read then shows what was sent.
+fn is_login(request: &Request, later: &[(Request, Answer)]) -> bool {
     let fields = Fields::of(&parse_sent(request.body.as_deref().unwrap_or_default()));
     let has_password = fields.0.keys().any(|name| name.to_ascii_lowercase().contains("passw"));
-    request.method != "DELETE" && (has_password || has_segment(&request.url, &PATHS_OF_LOGINS))
+    let lists_it = |(read, answer): &(Request, Answer)| {
+        read.method == "GET"
+            && read.url.starts_with(&request.url)
+            && !fields.0.is_empty()
+            && fields.0.values().all(|value| answer.body.contains(value))
+    };
+    let is_named_so = has_segment(&request.url, &PATHS_OF_LOGINS) && !later.iter().any(lists_it);
+    request.method != "DELETE" && (has_password || is_named_so)
 }
 
 /// Puts placeholders where later requests repeat a token of this answer. Returns whether one that
@@ -334,5 +342,22 @@ mod tests {
         let mut requests = Requests::default();
         add_to(&mut requests, &recording, "visit.har", &|_| true).unwrap();
         assert_eq!(requests.write[0].body.as_deref(), Some(r#"{"owner":"{UUID}"}"#));
+    }
+
+    #[test]
+    fn a_post_to_sessions_is_a_write_if_a_read_lists_it() {
+        let entry = |method: &str, answer: &str| {
+            let body = json!({ "text": r#"{"title":"opening"}"# });
+            let request =
+                json!({ "method": method, "url": "http://talks/sessions", "postData": body });
+            json!({ "request": request, "response": { "status": 200, "content": { "text": answer } } })
+        };
+        for (listed, writes, logins) in [(r#"[{"title":"opening"}]"#, 1, 0), ("{}", 0, 1)] {
+            let entries = [entry("POST", "{}"), entry("GET", listed)];
+            let recording = json!({ "log": { "entries": entries } }).to_string();
+            let mut requests = Requests::default();
+            add_to(&mut requests, &recording, "visit.har", &|_| true).unwrap();
+            assert_eq!((requests.write.len(), requests.login.len()), (writes, logins));
+        }
     }
 }

@@ -33,6 +33,8 @@ use crate::results::panic_if_failed;
 use crate::role::{self, Duty};
 
 const DEFAULT_CASES: u32 = 8;
+/// An engine may write a large value in hundreds of pages, which are all alike.
+const READY_MADE_SAMPLES: u32 = 8;
 
 /// A test that a storage engine keeps what it has acknowledged, whenever it crashes.
 ///
@@ -135,7 +137,7 @@ impl<'a, E: MapEngine> Storage<'a, Map, AsMap<E>> {
     /// Storage::map(|folder| Ok(Table::open(folder)?)).run();
     /// ```
     pub fn map(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
-        Storage::new(move |folder| open(folder).map(AsMap))
+        Storage::new(move |folder| open(folder).map(AsMap)).samples(READY_MADE_SAMPLES)
     }
 }
 
@@ -143,7 +145,7 @@ impl<'a, E: LogEngine> Storage<'a, Log, AsLog<E>> {
     /// A test of a log: appends of up to a megabyte, reads, and the engine's own maintenance. `open` is
     /// as for [`Storage::new`].
     pub fn log(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
-        Storage::new(move |folder| open(folder).map(AsLog))
+        Storage::new(move |folder| open(folder).map(AsLog)).samples(READY_MADE_SAMPLES)
     }
 }
 
@@ -184,7 +186,7 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
     }
 
     /// Tries only so many repeats of the same call on similar files, instead of every one. That keeps
-    /// long cases affordable.
+    /// long cases affordable. [`Storage::map`] and [`Storage::log`] have 8.
     pub fn samples(mut self, samples: u32) -> Self {
         self.settings.samples = samples;
         self

@@ -55,8 +55,8 @@ enum Failure {
     Undisturbed(String),
     /// It needs none to hang either. Each attempt to shrink that would wait for long.
     Hang(String),
-    /// With the number of operations that had begun, if the check has said so.
-    Fault(StorageFault, Option<usize>),
+    /// With the number of operations that had begun, as far as the check tells.
+    Fault(StorageFault, usize),
 }
 
 pub(super) fn run<M: Model>(
@@ -175,7 +175,7 @@ impl<M: Model> Search<'_, M> {
     fn investigate(&self, seed: u64, found: Case, mut failure: Failure) -> Result<String, String> {
         let length = found.0.len();
         let (faults, begun_operations) = match failure {
-            Failure::Fault(fault, begun) => (vec![fault], begun),
+            Failure::Fault(fault, begun) => (vec![fault], Some(begun)),
             Failure::Undisturbed(_) | Failure::Hang(_) => (Vec::new(), None),
         };
         self.files.tell(&format!("the case of seed {seed} fails; shrinking its operations"));
@@ -282,11 +282,12 @@ impl<M: Model> Search<'_, M> {
     }
 }
 
-/// The highest number that follows the word "operation" in the first words of a check.
-fn last_operation_in(line: &str) -> Option<usize> {
-    let (progress, _) = line.split_once(';')?;
+/// The highest number that follows the word "operation" in the first words of a check. Without any,
+/// the fault has come before the first.
+fn last_operation_in(line: &str) -> usize {
+    let progress = line.split(';').next().unwrap_or_default();
     let number = |rest: &str| rest.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
-    progress.split("operation ").skip(1).filter_map(number).max()
+    progress.split("operation ").skip(1).filter_map(number).max().unwrap_or(1)
 }
 
 fn sorted_letters(text: &str) -> Vec<char> {

@@ -7,8 +7,9 @@ use super::fixture::{IN_PLACE, project, results};
 #[test]
 fn a_check_names_its_failure_or_tells_unexplained_ones_apart() {
     let name_of = |script: &str, given: &str, more: &[&str], code| {
-        let check =
-            format!("test $QUORATE_FAULT = none || {{ echo quorate-failure: {given}; false; }}");
+        let check = format!(
+            "test $QUORATE_FAULT = none || {{ cat data; echo quorate-failure: {given}; false; }}"
+        );
         let flags = [&["--faults", "kill", "--check", &check], more].concat();
         let folder = project(script).ok()?;
         let found = results(&folder, &flags, code);

@@ -80,8 +80,9 @@ fn a_power_loss_takes_a_page_from_the_middle_of_a_write() {
 #[test]
 fn a_read_fails_if_the_user_judges() {
     for (after_error, code) in [("true", 1), ("exit 1", 0)] {
-        let script =
-            format!("old=$(cat data) || {after_error}; echo $old new > t; sync t && mv t data");
+        let script = format!(
+            "old=$(cat <> data) || {after_error}; echo $old new > t && sync t && mv t data"
+        );
         let flags = ["--faults", "io-error", "--check", "grep -q old data"];
         let found = results(&require!(project(&script)), &flags, code);
         assert_eq!(found.summary["grid"][0]["point"], "read data");
@@ -102,7 +103,8 @@ fn what_is_read_back_after_a_failed_sync_has_a_name_of_its_own() {
 
 #[test]
 fn the_points_can_begin_after_the_first_output() {
-    let folder = require!(project("echo new > data; echo ready; echo 1 > other"));
+    let folder =
+        require!(project("old=$(cat data); echo $old new > data; echo ready; echo 1 > other"));
     results(&folder, &["--faults", "kill"], 1);
     let found = results(&folder, &["--faults", "kill", "--after-output"], 0);
     assert_eq!(found.summary["grid"][0]["point"], "create other");

@@ -233,11 +233,11 @@ fn a_promise_counts_even_without_a_newline() {
 }
 
 #[test]
-fn a_file_named_like_a_log_is_data_if_it_is_an_operand() {
-    let folder = require!(project(r#"old=$(cat logs.txt); echo "$old more" > logs.txt"#));
-    folder.write("logs.txt", "old");
-    folder.run("crash --faults kill -- sh save.sh --log logs.txt").expect_code(0);
-    folder.run("crash --faults kill -- sh save.sh logs.txt").expect_code(1);
+fn a_file_named_like_a_cache_is_data_if_it_is_an_operand() {
+    let folder = require!(project(r#"old=$(cat cache.txt); echo "$old more" > cache.txt"#));
+    folder.write("cache.txt", "old");
+    folder.run("crash --faults kill -- sh save.sh --cache cache.txt").expect_code(0);
+    folder.run("crash --faults kill -- sh save.sh cache.txt").expect_code(1);
 }
 
 #[test]

@@ -77,7 +77,8 @@ impl<'a> Harm<'a, '_> {
     /// The failed sync, if the cache has since given the program bytes that the disk lacks.
     fn sync_of_bytes_read_back(&self) -> Option<&'a FileOperation> {
         let sync = self.operations().find(|it| it.kind.is_sync() && has_met_fault(it))?;
-        let mut lost = self.operations().filter(|it| it.is_lost && it.number < sync.number);
+        let earlier = self.operations().rev().filter(|it| it.number < sync.number);
+        let mut lost = earlier.take_while(|it| !it.kind.is_sync()).filter(|it| it.kind == Write);
         let is_read_back = |write: &FileOperation| {
             self.evidence.reads.iter().any(|read| {
                 read.inode == write.inode

@@ -58,6 +58,8 @@ pub trait Model: Clone + Debug + Default + PartialEq {
 
     /// The operations that a [`Storage`](crate::Storage) test tries in this state, such as the removal
     /// of a key that exists. By default they are the same in each.
+    ///
+    /// This is no precondition: after a fault, an earlier operation may not have taken effect.
     fn next_operations(&self) -> impl Strategy<Value = Self::Operation> {
         Self::operations()
     }

@@ -11,29 +11,39 @@ use quorate_engine::campaign::Record;
 use quorate_run_crash::{RESULTS_SUBFOLDER, is_result};
 
 /// Many projects have an `out` of their own, which the command has to see. The results then get a
-/// subfolder.
+/// subfolder. The files `beside` do not make it theirs.
 pub(super) fn keep_apart(
     mut options: CampaignArgs,
-    lcov: Option<&Path>,
+    beside: &[PathBuf],
     output: &Output,
 ) -> Result<CampaignArgs, Error> {
     if let Some(path) = &mut options.resume {
-        if path.join(RESULTS_SUBFOLDER).is_dir() {
-            path.push(RESULTS_SUBFOLDER);
-        }
+        enter_results(path);
         options.out = Record::find(path)?;
         options.out.pop();
         return Ok(options);
     }
-    let folder =
-        choose(&options.out, &Vec::from_iter(options.junit.as_deref().into_iter().chain(lcov)))?;
+    let folder = choose(
+        &options.out,
+        &Vec::from_iter(
+            options.junit.as_deref().into_iter().chain(beside.iter().map(PathBuf::as_path)),
+        ),
+    )?;
     if folder != options.out {
         // By this folder, the first runs already know that its parent is the user's.
-        std::fs::create_dir_all(&folder).map_err(|error| Error::unwritable(&folder, &error))?;
+        quorate_base::files::make_directory(&folder)
+            .map_err(|error| Error::unwritable(&folder, &error))?;
         let shown = shell_path(&folder);
         output.message(format_args!("the results go to {shown}, apart from your files"));
     }
     Ok(CampaignArgs { out: folder, ..options })
+}
+
+/// Leads from a folder of the user's to the results in it.
+pub(super) fn enter_results(path: &mut PathBuf) {
+    if path.join(RESULTS_SUBFOLDER).is_dir() {
+        path.push(RESULTS_SUBFOLDER);
+    }
 }
 
 fn choose(named: &Path, reports: &[&Path]) -> Result<PathBuf, Error> {

@@ -3,9 +3,9 @@
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::ExitStatus;
 
 use nix::fcntl::{Flock, FlockArg};
 
@@ -26,9 +26,13 @@ pub(crate) fn make_executable(file: &Path) -> io::Result<()> {
     fs::set_permissions(file, Permissions::from_mode(0o755))
 }
 
-/// It returns only if it fails.
-pub(crate) fn execute(command: &mut Command) -> io::Error {
-    command.exec()
+/// A process that hangs must not outlive the test that has given up on it.
+pub(crate) fn end_with_parent() {
+    let _ = nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL);
+}
+
+pub(crate) fn signal_of(status: ExitStatus) -> Option<i32> {
+    status.signal()
 }
 
 pub(crate) fn send_stdout_to_stderr() -> io::Result<()> {

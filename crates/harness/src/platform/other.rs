@@ -19,8 +19,10 @@ pub(crate) fn make_executable(_: &Path) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
-pub(crate) fn execute(_: &mut std::process::Command) -> io::Error {
-    ErrorKind::Unsupported.into()
+pub(crate) fn end_with_parent() {}
+
+pub(crate) fn signal_of(_: std::process::ExitStatus) -> Option<i32> {
+    None
 }
 
 pub(crate) fn send_stdout_to_stderr() -> io::Result<()> {

@@ -70,7 +70,10 @@ impl Case {
     }
 
     pub(super) fn steps<M: Model>(&self) -> Vec<Step<M>> {
-        let mut state = M::default();
+        self.steps_from(M::default())
+    }
+
+    pub(super) fn steps_from<M: Model>(&self, mut state: M) -> Vec<Step<M>> {
         let step = |recipe: &Recipe| {
             let operation = recipe.tree(&state).current();
             state.apply(&operation);

@@ -5,6 +5,7 @@
 
 mod case;
 mod engine;
+mod kills;
 pub mod models;
 mod progress;
 mod roles;
@@ -19,7 +20,7 @@ use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 use std::path::{self, Path};
 
-use self::case::Case;
+use self::case::{Case, Restart};
 pub use self::engine::Engine;
 use self::models::{AsLog, AsMap, Log, LogEngine, Map, MapEngine};
 use self::roles::Trial;
@@ -262,10 +263,15 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
     fn play(&self, words: &[String]) -> Result {
         let unknown = || format!("a storage test has no role {words:?}");
         let [role, folder, case] = words else { return Err(unknown().into()) };
+        let case = &Case::parse(case).ok_or_else(unknown)?;
+        if role != CHECK_ROLE && case.0.iter().any(|it| it.restart == Some(Restart::Kill)) {
+            kills::enter_process_of_engine()?;
+        }
         let trial = Trial::<M, E> {
             open: &*self.open,
             folder: &path::absolute(folder)?,
-            steps: Case::parse(case).ok_or_else(unknown)?.steps(),
+            case,
+            steps: case.steps(),
             spares_creation: self.settings.spares_creation,
             interrupts_recovery: self.settings.interrupts_recovery,
         };

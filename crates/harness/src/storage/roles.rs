@@ -3,30 +3,26 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::{env, panic};
 
-use super::case::Step;
+use super::case::{Case, Step};
 use super::engine::Engine;
+use super::kills::{self, SIGNAL_STATUS_BASE};
 use super::progress::{Event, Expectation, Progress};
 use super::writer::{Stop, WRONG_STATE, Writer, difference, short};
 use crate::error::{Error, Result};
 use crate::model::Model;
-use crate::platform;
 
 /// A recovered engine gets so many operations, and is then opened once more. A torn record at the end
 /// of a log often does no harm until others follow it.
 const LATER_OPERATIONS: usize = 3;
-/// The process that follows a kill within a case has the progress in this variable.
-const PROGRESS_VARIABLE: &str = "QUORATE_HARNESS_PROGRESS";
 /// With a line that begins so, a check gives its failure a name.
 const NAME_PREFIX: &str = "quorate-failure: ";
 /// What the writer prints at a panic.
 const PANIC_LINE: &str = "panicked";
-/// A shell adds this to the number of the signal that has ended a command.
-const SIGNAL_STATUS_BASE: u32 = 128;
-const SIGABRT: u32 = 6;
+const MAX_PANIC_CHARS: usize = 600;
+const SIGABRT: i32 = 6;
 
 /// That of the engine under the faults.
 static PROGRESS: Mutex<Progress> = Mutex::new(Progress { events: Vec::new(), violation: None });
@@ -34,6 +30,7 @@ static PROGRESS: Mutex<Progress> = Mutex::new(Progress { events: Vec::new(), vio
 pub(super) struct Trial<'a, M: Model, E> {
     pub(super) open: &'a dyn Fn(&Path) -> Result<E>,
     pub(super) folder: &'a Path,
+    pub(super) case: &'a Case,
     pub(super) steps: Vec<Step<M>>,
     pub(super) spares_creation: bool,
     /// Whether the check may itself be interrupted and run again, so that it must not write.
@@ -56,7 +53,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
 
     pub(super) fn write(&self) -> Result {
         report_panics();
-        let earlier = env::var(PROGRESS_VARIABLE).ok().and_then(|line| Progress::parse(&line));
+        let earlier = kills::progress_before_kill();
         let is_restarted = earlier.is_some();
         if !is_restarted {
             self.make_folder()?;
@@ -77,7 +74,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         let stop = writer.write(engine, &self.steps, is_restarted);
         let progress = PROGRESS.lock().unwrap_or_else(PoisonError::into_inner).clone();
         match stop {
-            Stop::BeforeKill(_engine) => Err(start_anew(&progress)),
+            Stop::BeforeKill(_engine) => kills::die(&progress),
             Stop::Ended => conclude(&progress, writer.first_error),
         }
     }
@@ -127,8 +124,9 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
 
     /// Gives a recovered engine the operations from this position on.
     fn go_on(&self, engine: E, state: &M, position: usize) -> Result {
-        let later = self.steps.iter().cycle().skip(position).take(LATER_OPERATIONS);
-        let later = Vec::from_iter(later.map(|step| step.operation.clone()));
+        let later = self.case.0.iter().cycle().skip(position).take(LATER_OPERATIONS);
+        let later = Case(later.cloned().collect()).steps_from(state.clone());
+        let later = Vec::from_iter(later.into_iter().map(|step| step.operation));
         let when = format!("the engine has recovered, and then got {}", short(&later));
         let progress = Mutex::default();
         let mut writer = Writer {
@@ -198,20 +196,15 @@ fn report_panics() {
         if message.is_some_and(|text| text.starts_with("assertion "))
             && let Ok(mut progress) = PROGRESS.try_lock()
         {
-            let text = format!("{}; then it has {panic}", describe(&progress));
+            let text = {
+                // A longer line would not reach the check.
+                let panic = String::from_iter(panic.to_string().chars().take(MAX_PANIC_CHARS));
+                format!("{}; then it has {panic}", describe(&progress))
+            };
             progress.violation.get_or_insert(("assertion".to_owned(), text));
             print_line(&progress.to_string());
         }
     }));
-}
-
-/// Replaces this process by a new one. To the engine that is a kill: its threads end, its files are
-/// closed, and no destructor runs.
-fn start_anew(progress: &Progress) -> Error {
-    let mut words = env::args_os();
-    let mut command = Command::new(words.next().unwrap_or_default());
-    command.args(words).env(PROGRESS_VARIABLE, progress.to_string()).stdout(Stdio::null());
-    format!("cannot start the test again: {}", platform::execute(&mut command)).into()
 }
 
 /// Fails if an error of the disk has made the writer hang or crash.
@@ -220,10 +213,10 @@ fn check_end(output: &str, progress: Option<&Progress>) -> Result {
         return Ok(());
     }
     let when = progress.map_or("the engine was being created".to_owned(), describe);
-    let Ok(status) = env::var("QUORATE_STATUS")?.parse::<u32>() else {
+    let Ok(status) = env::var("QUORATE_STATUS")?.parse::<i32>() else {
         return Err(named("hang", &format!("{when}; then it hangs")));
     };
-    match status.checked_sub(SIGNAL_STATUS_BASE) {
+    match Some(status - SIGNAL_STATUS_BASE).filter(|signal| *signal > 0) {
         // A panic may abort the process.
         Some(SIGABRT) if output.lines().any(|line| line == PANIC_LINE) => Ok(()),
         Some(signal) => Err(named("signal", &format!("{when}; then it dies of signal {signal}"))),

@@ -12,7 +12,7 @@ pub enum StorageFault {
     Kill,
     /// The machine stops, and the disk may lose or tear what was not synced.
     PowerLoss,
-    /// The disk gives no further block until the engine is closed.
+    /// The disk gives no further block until the case has ended.
     DiskFull,
     /// One call fails with `EIO`, which may be a read. After a failed sync the cache still has the data, but the disk has not.
     IoError,

@@ -11,6 +11,7 @@ mod samples {
     use std::fs::{self, File, OpenOptions};
     use std::io::Write as _;
     use std::path::{Path, PathBuf};
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use quorate_harness::models::Change;
     use quorate_harness::proptest::prelude::*;
@@ -56,6 +57,17 @@ mod samples {
         syncs: bool,
     }
 
+    /// It breaks the lock only if its holder is dead, or has given it back.
+    fn take_lock(lock: &Path) -> Result {
+        static HOLDS_IT: AtomicBool = AtomicBool::new(false);
+        let holder = fs::read_to_string(lock).ok().and_then(|it| it.parse::<u32>().ok());
+        let is_alive = holder.is_some_and(|it| Path::new(&format!("/proc/{it}")).exists());
+        if !HOLDS_IT.swap(true, Ordering::Relaxed) && is_alive {
+            return Err("another process has the log".into());
+        }
+        Ok(fs::write(lock, std::process::id().to_string())?)
+    }
+
     fn wait_for_ever() -> ! {
         loop {
             std::thread::park();
@@ -65,6 +77,9 @@ mod samples {
     impl<const BUFFERS: bool> Log<BUFFERS> {
         fn open(folder: &Path) -> Result<Self> {
             let path = folder.join("log");
+            if has("pid") {
+                take_lock(&folder.join("pid"))?;
+            }
             if has("header") && path.exists() && fs::metadata(&path)?.len() == 0 {
                 return Err("the header is missing".into());
             }
@@ -101,7 +116,7 @@ mod samples {
                 } else if has("abort") {
                     std::process::abort();
                 }
-                assert!(!has("assertion"));
+                assert_eq!([u8::from(has("assertion")); 8192], [0; 8192]);
                 assert!(!has("panic"), "the log is poisoned");
                 return Err("an earlier operation has failed".into());
             }
@@ -345,7 +360,7 @@ fn after_an_error_an_engine_may_panic_but_not_hang_crash_or_fail_an_assertion() 
     for (flaw, parts) in [
         ("hang", &["then it hangs", "known_failure(\"hang\")"][..]),
         ("abort", &["dies of signal 6", "known_failure(\"signal\")"]),
-        ("assertion", &["assertion failed", "known_failure(\"assertion\")"]),
+        ("assertion", &["assertion `left == right` failed", "known_failure(\"assertion\")"]),
         ("reads_nothing", &["read 2 bytes", "fails with EIO"]),
         ("panic", &[]),
         ("noise", &[]),
@@ -374,4 +389,12 @@ fn the_ready_made_models_pass_a_sound_engine_and_know_what_finds_bugs() {
         package.rebuild_with(flaw);
         package.test(sample).assert_fails_with(&["it holds a wrong state"]);
     }
+}
+
+#[test]
+fn a_kill_within_a_case_ends_the_process() {
+    let mut package = require!(Package::new());
+    package.rebuild_with("pid");
+    package.rebuild_with("spared");
+    package.test("synced_log").assert_passes_with(&["no failure in 1 case"]);
 }

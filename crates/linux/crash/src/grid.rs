@@ -22,8 +22,8 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    pub(super) fn includes(&self, operation: &FileOperation) -> bool {
-        !self.is_after_output || operation.printed_bytes > 0
+    pub(super) fn part_of<'a>(&self, log: &'a [FileOperation]) -> &'a [FileOperation] {
+        &log[log.partition_point(|it| self.is_after_output && it.printed_bytes == 0)..]
     }
 }
 

@@ -159,9 +159,12 @@ impl Pairing<'_> {
         if log.is_empty() && self.baseline.run.end.files.paths().next().is_none() {
             return Ok(grid);
         }
-        let mut samples = self.sample(log);
-        grid.sampled_operations = samples.len();
-        samples.retain(|it| self.scope.includes(it.operation));
+        let wanted = self.scope.part_of(log);
+        if wanted.is_empty() && self.scope.is_after_output {
+            return Ok(grid);
+        }
+        let samples = self.sample(wanted);
+        grid.sampled_operations = log.len() - wanted.len() + samples.len();
         let mut all_losses = self.new_states(&samples)?.into_iter();
         let mut reads = self.sample_reads().into_iter().peekable();
         for sample in &samples {
@@ -185,10 +188,12 @@ impl Pairing<'_> {
         if !self.scope.faults.contains(&PointFault::IoError) {
             return Vec::new();
         }
-        let (reads, count) = (&self.baseline.run.reads, self.crash.samples.min(MAX_READ_SAMPLES));
+        let (reads, count) = (
+            self.scope.part_of(&self.baseline.run.reads),
+            self.crash.samples.min(MAX_READ_SAMPLES),
+        );
         let mut samples =
             sample(reads, &self.plan.shown_directory(), &|it| self.existed(it), count);
-        samples.retain(|it| self.scope.includes(it.operation));
         samples.sort_by_key(|it| it.operation.time);
         samples
     }
@@ -222,8 +227,10 @@ impl Pairing<'_> {
     fn triggers_at(&self, operation: &FileOperation, losses: &NewStates) -> Vec<FaultTrigger> {
         let log = &self.baseline.run.operations;
         // A user's judge also sees the fault and the output, so only the default one can share runs.
-        let may_repeat_kill =
-            self.scope.faults.contains(&PointFault::Kill) && !self.crash.has_own_judge(self.plan);
+        // They name each other by the points of a whole sweep.
+        let may_repeat_kill = self.scope.faults.contains(&PointFault::Kill)
+            && !self.crash.has_own_judge(self.plan)
+            && !self.scope.is_after_output;
         let mut triggers = Vec::new();
         for &fault in self.scope.faults.iter().filter(|it| is_tried_at(**it, operation.kind)) {
             let plain = FaultTrigger {

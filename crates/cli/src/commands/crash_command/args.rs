@@ -150,7 +150,7 @@ impl CrashArgs {
             junit: self.junit.clone(),
             ..CampaignArgs::default()
         };
-        output_folder::keep_apart(options, None, output)
+        output_folder::keep_apart(options, &[], output)
     }
 
     /// What `--resume` needs again, each word after a space.

@@ -129,11 +129,14 @@ fn run_campaign(
 
 /// A test runner finds its tests by listing folders. An empty one has none, and was made for `--out`.
 fn options_of(args: &TestArgs, output: &Output) -> Result<CampaignArgs, Error> {
-    let options = args.campaign();
+    let mut options = args.campaign();
+    options.merge.iter_mut().for_each(super::output_folder::enter_results);
+    let of_git = [".gitignore", ".gitkeep"].map(|name| options.out.join(name));
+    let beside = Vec::from_iter(of_git.into_iter().chain(args.coverage.lcov.clone()));
     let has_entries = options.out.read_dir().is_ok_and(|mut entries| entries.next().is_some());
     let is_plain = options.merge.is_empty() && options.shared.is_none();
     match is_plain && (has_entries || options.resume.is_some()) {
-        true => super::output_folder::keep_apart(options, args.coverage.lcov.as_deref(), output),
+        true => super::output_folder::keep_apart(options, &beside, output),
         false => Ok(options),
     }
 }

@@ -91,14 +91,18 @@ fn a_read_fails_if_the_user_judges() {
 }
 
 #[test]
-fn what_is_read_back_after_a_failed_sync_has_a_name_of_its_own() {
-    let script =
-        "dd if=source of=data conv=notrunc,fsync status=none; cmp -s source data && echo saved";
-    let folder = require!(project(script));
-    folder.write("source", "new\n");
-    let check = r#"test "${QUORATE_OUTPUT#*saved}" = "$QUORATE_OUTPUT" || grep -q new data"#;
-    let found = results(&folder, &["--faults", "io-error", "--check", check], 1);
-    assert_eq!(found.failures[0]["report"]["known_failure"], "trust-in-cache:dd");
+fn what_is_built_on_bytes_that_only_the_cache_has_gets_a_name_of_its_own() {
+    let next_page = "dd if=source of=data bs=4096 seek=1 conv=notrunc,fsync status=none";
+    for (sequel, name) in [(next_page, "trust-in-cache"), ("true", "ignored-error")] {
+        let save = "dd if=source of=data conv=notrunc,fsync status=none";
+        let folder =
+            require!(project(&format!("{save}; cmp -s source data && {sequel} && echo saved")));
+        folder.write("source", "new\n");
+        let check =
+            r#"test "${QUORATE_OUTPUT#*saved}" = "$QUORATE_OUTPUT" || test $(head -c3 data) = new"#;
+        let found = results(&folder, &["--faults", "io-error", "--check", check], 1);
+        assert_eq!(found.failures[0]["report"]["known_failure"], name);
+    }
 }
 
 #[test]
@@ -108,4 +112,5 @@ fn the_points_can_begin_after_the_first_output() {
     results(&folder, &["--faults", "kill"], 1);
     let found = results(&folder, &["--faults", "kill", "--after-output"], 0);
     assert_eq!(found.summary["grid"][0]["point"], "create other");
+    results(&require!(project("echo new > data")), &["--after-output"], 3);
 }

@@ -394,11 +394,13 @@ fn junit_has_its_changed_and_its_failed_tests_chosen() {
 
 #[test]
 fn an_exit_code_is_excused_only_if_the_whole_command_passes() {
-    for (condition, code) in [("open > 0", 1), ("!hasOldRun", 0)] {
+    for (condition, old, code) in
+        [("open > 0", "", 1), ("open > 0", "t.Fail()", 1), ("!hasOldRun", "", 0)]
+    {
         let tests = format!(
             "package shop\nimport (\"os\"; \"testing\")\nvar open int\nvar hasOldRun bool\n\
              func TestMain(m *testing.M) {{ m.Run(); if {condition} {{ os.Exit(1) }} }}\n\
-             func TestOld(t *testing.T) {{ hasOldRun = true }}\n"
+             func TestOld(t *testing.T) {{ hasOldRun = true; {old} }}\n"
         );
         let folder = require!(project(&["go", "git"], &[GO_MODULE, ("shop_test.go", &tests)]));
         begin_change(&folder);

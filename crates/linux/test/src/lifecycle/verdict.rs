@@ -11,7 +11,7 @@ use quorate_run_core::failures::headline;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::run_mode::RunMode;
 use quorate_run_core::plan::test_control::TestOrder;
-use quorate_run_core::simulation::{Context, RunResult, simulate};
+use quorate_run_core::simulation::{Context, Run, RunResult, simulate};
 
 use super::adapter_files::Reported;
 use super::quoting::shown;
@@ -215,13 +215,20 @@ fn is_only_incomplete(
         || !order.lists_all && !test_output::has_crash(lines) && !fails_when_whole()
 }
 
-/// Whether the command fails by itself, and not by a test, if none is left out. What cannot run
-/// excuses nothing.
+/// Whether the command still fails if no test is left out. What cannot run excuses nothing.
+///
+/// A failure of a test says nothing of a complaint about leaving tests out. That keeps the user's choice
+/// from passing. But a shrinker has to try parts of a suite whose whole has such a failure.
 fn fails_when_whole(plan: &Plan) -> bool {
     let mut whole = plan.clone();
     whole.tests.order = TestOrder::default();
     let run = simulate(&Arc::new(whole), RunMode::FromStart { is_traced: false, until: None });
-    run.map_or(true, |run| run.outcome.failure.is_some_and(|it| it.violation == "ProgramFailed"))
+    let Ok(Run { outcome, .. }) = run else { return true };
+    let has_failed_test = !outcome.findings::<TestFindings>().unchosen_failures.is_empty();
+    match outcome.failure {
+        failure if !chosen_in(plan).is_empty() => failure.is_some() || has_failed_test,
+        failure => failure.is_some_and(|it| it.violation == "ProgramFailed"),
+    }
 }
 
 /// These are the words of Jest, Vitest, nyc, c8, coverage.py and pytest-cov.

@@ -56,9 +56,11 @@ impl<'a> Diagnosis<'a> {
             .find_map(|(mistake, found)| Some(Diagnosis { mistake, operation: found? }))
     }
 
-    /// An error may be ignored by the program that has met it or by any of its parents.
+    /// An error may be ignored by the program that has met it or by any of its parents. Likewise
+    /// any of them may read back what it has failed to sync.
     pub(super) fn program(self) -> Option<&'a str> {
-        (self.mistake != Mistake::IgnoredError).then_some(&self.operation.program)
+        (!matches!(self.mistake, Mistake::IgnoredError | Mistake::TrustInCache))
+            .then_some(&self.operation.program)
     }
 }
 
@@ -74,7 +76,8 @@ impl<'a> Harm<'a, '_> {
         self.history.iter().copied()
     }
 
-    /// The failed sync, if the cache has since given the program bytes that the disk lacks.
+    /// The failed sync, if the cache has since given the program bytes that the disk lacks, and it has
+    /// then written more to that file.
     fn sync_of_bytes_read_back(&self) -> Option<&'a FileOperation> {
         let sync = self.operations().find(|it| it.kind.is_sync() && has_met_fault(it))?;
         let earlier = self.operations().rev().filter(|it| it.number < sync.number);
@@ -82,6 +85,7 @@ impl<'a> Harm<'a, '_> {
         let is_read_back = |write: &FileOperation| {
             self.evidence.reads.iter().any(|read| {
                 read.inode == write.inode
+                    && self.operations().any(|it| it.number >= read.number && it.kind == Write)
                     && read.bytes.start < write.bytes.end
                     && write.bytes.start < read.bytes.end
             })

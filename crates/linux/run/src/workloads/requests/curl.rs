@@ -273,7 +273,7 @@ fn form_part(text: &str, directory: Option<&Path>) -> Result<String, Mistake> {
 #[test]
 fn a_form_keeps_its_boundary_beside_a_type_of_the_users() {
     let words = ["curl", "-H", "Content-Type: multipart/form-data", "-F", "a=1", "http://shop/"];
-    let request = read(&words.map(str::to_owned), Path::new(".")).ok().expect("it is a request");
+    let request = read(&words.map(str::to_owned), Path::new(".")).expect("it is a request");
     let expected = format!("multipart/form-data; boundary={BOUNDARY}");
     assert_eq!(http::header(&request.headers, "content-type"), Some(&*expected));
 }

@@ -159,6 +159,30 @@ async def real_outage(program: str, size: int, election: int) -> float:
     return max(later - earlier for earlier, later in pairwise(answers))
 
 
+async def proxy_microseconds(delay: int) -> int:
+    """The delay that a proxy really has, one way. Its timers are late."""
+
+    async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(asyncio.CancelledError):
+            while data := await reader.read(1):
+                writer.write(data)
+
+    near, far = free_ports(2)
+    async with (
+        await asyncio.start_server(echo, HOST, far),
+        await asyncio.start_server(partial(proxy, far, delay / 1000), HOST, near),
+    ):
+        reader, writer = await asyncio.open_connection(HOST, near)
+        times = []
+        for _ in range(20):
+            began = time.monotonic()
+            writer.write(b".")
+            await reader.read(1)
+            times.append(time.monotonic() - began)
+        writer.close()
+    return round(statistics.median(times) / 2 * 1e6)
+
+
 def sync_microseconds() -> int:
     """The median time of an append and its sync, on the disk that the real members use."""
     times = []
@@ -195,8 +219,9 @@ def main() -> None:
     print(f"The simulation gets this machine's {disk}.")
     print(f"{'median, in ms':40} {'simulated':>9} {'real':>9} {'ratio':>7}")
     for delay in [5, 15, 40]:
-        of_simulation = simulated(program, f"latency.toml+{disk}+regions.delay={delay}ms", "put", 5)
-        show(f"put, {delay} ms between members", of_simulation, asyncio.run(real_latency(program, delay)))
+        measured = asyncio.run(proxy_microseconds(delay))
+        of_simulation = simulated(program, f"latency.toml+{disk}+regions.delay={measured}us", "put", 5)
+        show(f"put, {measured / 1000:.1f} ms between members", of_simulation, asyncio.run(real_latency(program, delay)))
     for size, election in [(3, 100), (3, 300), (5, 300)]:
         variant = f"failover.toml+{disk}+cluster.members={size}+cluster.election_timeout={election}ms"
         real = statistics.median(asyncio.run(real_outage(program, size, election)) for _ in range(options.failovers))

@@ -156,5 +156,5 @@ fn the_tests_see_an_out_folder_of_the_project_even_if_it_has_older_results() {
     assert!(!run(0).stderr.contains("the results go to"));
     folder.write("out/cart.test.js", "");
     assert!(run(1).stderr.contains("the results go to out/quorate-out"));
-    folder.run("test --merge out --out merged").expect_code(1);
+    folder.run("test --merge out").expect_code(1);
 }

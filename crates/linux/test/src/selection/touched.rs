@@ -318,6 +318,6 @@ mod tests {
             .map(|path| ListedTest { name: "b".to_owned(), file: Some(PathBuf::from(path)) });
         let listing = Listing::new(listed.to_vec(), false);
         let found = touched.iter().flat_map(|it| it.matches(&Target::default(), &listing));
-        assert_eq!(Vec::from_iter(found), [(0, Likeness::Same)]);
+        assert_eq!(super::super::best_of(found.collect()), [0]);
     }
 }

@@ -14,6 +14,10 @@ use super::writer::{Stop, WRONG_STATE, Writer, difference, short};
 use crate::error::{Error, Result};
 use crate::model::Model;
 
+pub(super) const WRITE_ROLE: &str = "write";
+pub(super) const CHECK_ROLE: &str = "check";
+pub(super) const UNDISTURBED_ROLE: &str = "undisturbed";
+
 /// A recovered engine gets so many operations, and is then opened once more. A torn record at the end
 /// of a log often does no harm until others follow it.
 const LATER_OPERATIONS: usize = 3;

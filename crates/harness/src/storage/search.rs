@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::case::Case;
-use super::roles::is_empty;
+use super::roles::{CHECK_ROLE, WRITE_ROLE, is_empty};
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
 use super::undisturbed::{self, Undisturbed};
@@ -17,10 +17,6 @@ use crate::program::{Exit, Finished, Program, QUIET_TIME};
 use crate::results::{Evidence, MAX_ROUNDS, Record, plural, print_summary};
 use crate::test_files::{TestFiles, shell_word};
 use crate::vocabulary;
-
-pub(super) const WRITE_ROLE: &str = "write";
-pub(super) const CHECK_ROLE: &str = "check";
-pub(super) const UNDISTURBED_ROLE: &str = "undisturbed";
 
 /// The engine's folder within the package's. It exists only in the simulation, and a path below `target`
 /// would fill the lines of a report.

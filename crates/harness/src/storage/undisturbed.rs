@@ -6,8 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::case::Case;
-use super::roles::without_names;
-use super::search::UNDISTURBED_ROLE;
+use super::roles::{UNDISTURBED_ROLE, without_names};
 use crate::program::plain_command;
 use crate::test_files::TestFiles;
 

@@ -268,6 +268,7 @@ impl Member {
                 self.wake(reader, disk);
             }
         }
+        self.requests.token_freshness.ask_if_due(&self.core, &mut self.requests.reads);
         self.carry_out_actions();
         if !self.halted {
             self.finish(disk);
@@ -352,7 +353,6 @@ impl Member {
             }
         };
         self.leases.advance_clock(self.core.now);
-        self.requests.token_freshness.advance_clock(&self.core, &mut self.requests.reads);
         self.disk_stall.advance_clock(&self.core);
     }
 

@@ -38,8 +38,8 @@ impl TokenFreshness {
         *self = TokenFreshness { confirmed_at: Some(asked_at), is_asking: false };
     }
 
-    /// Before each input: asks again if that is due.
-    pub(crate) fn advance_clock(&mut self, core: &Core, reads: &mut Reads) {
+    /// Comes after each input, so that it does not take the last place from a request that arrives.
+    pub(crate) fn ask_if_due(&mut self, core: &Core, reads: &mut Reads) {
         let interval_ns = max_age_ns(&core.config) / QUESTIONS;
         if !self.is_asking && self.confirmed_at.is_some_and(|at| at.after(interval_ns) < core.now) {
             self.is_asking = true;

@@ -20,8 +20,6 @@ pub(super) struct Load {
     pub(super) is_over_quota: bool,
     /// The step has applied a snapshot, or an entry that may free space.
     pub(super) may_have_freed_space: bool,
-    /// The length of the member's queues.
-    pub(super) waiting: usize,
     /// The clients that waited for a hash during the step.
     pub(super) hashes: usize,
     /// The size of a leader's uncommitted entries.
@@ -72,7 +70,6 @@ impl AsDocumented {
             is_leader_overloaded: activity.refusal == Some(Error::TooManyRequests),
             is_over_quota: node.is_full(),
             may_have_freed_space: may_have_shrunk,
-            waiting: node.member.waiting(),
             hashes: node
                 .requests()
                 .filter(|it| matches!(it, Request::Hash | Request::HashKv(_)))

@@ -256,10 +256,6 @@ impl AsDocumented {
                 let may_hand_over = |leader| leader == by.id() && call.route != Route::Log;
                 needs_leader && (!by.at_once || by.leader.is_none_or(may_hand_over))
             }
-            // The member's own read may take the last place as the step begins.
-            Error::TooManyRequests if by.at_once && load.waiting >= config.max_waiting_requests => {
-                true
-            }
             Error::TooManyRequests if matches!(kind, Kind::Hash | Kind::HashKv) => {
                 load.hashes > MIN_QUEUED_HASHES
             }

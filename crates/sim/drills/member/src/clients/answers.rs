@@ -161,9 +161,7 @@ impl Call {
             matches!(step.received(), Some(PeerMessage::Refuse { error, .. }) if *error == refusal);
         let is_transfer = self.route == Route::Consensus;
         let is_due = step.now - self.arrived_at >= step.config.request_timeout_ns;
-        // The member's own read may take the last place as the step begins.
-        let waiting = step.before.waiting.max(step.after.waiting);
-        let is_full = waiting >= step.config.max_waiting_requests;
+        let is_full = step.before.waiting >= step.config.max_waiting_requests;
         match (refusal, self.route) {
             (Error::TooManyRequests, _) if is_full => true,
             (Error::Store(StoreError::TooManyOperations), _) => self.has_too_many_operations(step),

@@ -9,7 +9,8 @@
 //! # Limits
 //!
 //! Only a sweep with a check or a reader has reads as points, and only those of files that the command
-//! changes. Linux itself reads a file of the host until that is opened for writing or locked. `syncfs` counts as a `sync`, which cannot report an error, so neither fails. A store into a
+//! changes. Linux itself reads a file of the host until that is opened for writing or locked. `syncfs`
+//! counts as a `sync`, which cannot report an error, so neither fails. A store into a
 //! mapped file is no point, and only a power loss at the next point can tear it. A recovery is
 //! interrupted only by the kind of fault that it follows, and a second power loss leaves one fixed
 //! state.

@@ -107,7 +107,7 @@ mod vocabulary;
 
 #[doc(hidden)]
 pub use assertions::{AssertionKind, AssertionSite};
-pub use cluster::{Async, Blocking, Cluster, MainFuture};
+pub use cluster::{Async, Blocking, Cluster, MainFuture, Size};
 pub use error::{Error, Result};
 pub use machine::Machine;
 pub use model::Model;
@@ -116,4 +116,4 @@ pub use proptest;
 /// Writes a table for [`Cluster::setting`].
 pub use serde_json::json;
 pub use storage::models::{Blob, LogEngine, MapEngine};
-pub use storage::{Engine, FileSystem, Storage, StorageFault, models};
+pub use storage::{Call, Engine, FileSystem, Storage, StorageFault, models};

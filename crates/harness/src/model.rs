@@ -67,6 +67,12 @@ pub trait Model: Clone + Debug + Default + PartialEq {
     /// Carries out an operation, and returns the right answer. Any operation can come in any state.
     fn apply(&mut self, operation: &Self::Operation) -> Self::Answer;
 
+    /// Whether two operations leave the same state in either order. Only those may
+    /// [overlap](crate::Engine::call) in a [`Storage`](crate::Storage) test.
+    fn commute(_one: &Self::Operation, _other: &Self::Operation) -> bool {
+        false
+    }
+
     /// Whether an operation never changes the state. This only speeds up the check of a cluster, but
     /// by a lot.
     fn is_read(_operation: &Self::Operation) -> bool {

@@ -36,10 +36,12 @@ pub(crate) struct Evidence {
 
 impl Evidence {
     pub(crate) fn add(&mut self, Record(record): &Record) {
-        let scenario = &record["report"]["scenarios"][0];
-        let counts = scenario["runs"]["reached"].as_object().into_iter().flatten();
-        self.reached.extend(counts.filter(|(_, count)| **count != 0).map(|(name, _)| name.clone()));
-        self.missed.extend(items(&scenario["unreached"]).filter_map(text));
+        for scenario in items(&record["report"]["scenarios"]) {
+            let counts = scenario["runs"]["reached"].as_object().into_iter().flatten();
+            self.reached
+                .extend(counts.filter(|(_, count)| **count != 0).map(|(name, _)| name.clone()));
+            self.missed.extend(items(&scenario["unreached"]).filter_map(text));
+        }
         let caveats = items(&record["assurance"]).filter(|claim| claim["standing"] == "caveat");
         self.caveats.extend(caveats.filter_map(|claim| text(&claim["text"])));
     }

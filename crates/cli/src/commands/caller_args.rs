@@ -98,7 +98,7 @@ pub(super) fn chosen_day(
     }
 }
 
-fn today_of_environment() -> Result<Option<Today>, Error> {
+pub(super) fn today_of_environment() -> Result<Option<Today>, Error> {
     let Some(text) = std::env::var_os(TODAY_VARIABLE).filter(|it| !it.is_empty()) else {
         return Ok(None);
     };

@@ -9,6 +9,7 @@ use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Record;
 use quorate_run_core::{Cluster, ClusterFindings, ComposeFiles, ImageSources};
+use quorate_run_test::Today;
 use serde::Deserialize as _;
 
 use super::doctor::warn_of_host;
@@ -58,6 +59,9 @@ pub(crate) struct ClusterArgs {
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
     #[arg(help_heading = heading::PROGRAMS)]
     set: Vec<(String, String)>,
+    /// Start the clocks on this day, such as 2031-07-24 [default: $QUORATE_TODAY, or the real day]
+    #[arg(long, value_name = "DATE", help_heading = heading::PROGRAMS)]
+    pub(crate) today: Option<Today>,
     #[command(flatten)]
     known_failures: KnownFailureArgs,
 }
@@ -148,6 +152,7 @@ impl ClusterArgs {
         words.extend(self.workload.iter().map(|it| format!(" --workload {}", shell_word(it))));
         words.extend(self.upgrade_to.iter().map(|it| format!(" --upgrade-to {}", shell_word(it))));
         words.extend(self.rollback.then_some(" --rollback"));
+        words.extend(self.today.map(|today| format!(" --today {today}")));
         words += &self.known_failures.repeated();
         for (name, value) in &self.set {
             words += &format!(" --set {}", shell_word(format!("{name}={value}")));

@@ -23,12 +23,8 @@ pub(super) fn keep_apart(
         options.out.pop();
         return Ok(options);
     }
-    let folder = choose(
-        &options.out,
-        &Vec::from_iter(
-            options.junit.as_deref().into_iter().chain(beside.iter().map(PathBuf::as_path)),
-        ),
-    )?;
+    let own_files = Vec::from_iter(options.junit.iter().chain(beside).map(PathBuf::as_path));
+    let folder = choose(&options.out, &own_files)?;
     if folder != options.out {
         // By this folder, the first runs already know that its parent is the user's.
         quorate_base::files::make_directory(&folder)

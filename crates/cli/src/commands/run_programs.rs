@@ -17,7 +17,9 @@ use quorate_cli_core::progress::Progress;
 use quorate_engine::campaign::subject::Subject as _;
 use quorate_engine::campaign::{Record, Report};
 use quorate_run_core::{Cluster, ClusterFindings, LiveStatus, assurance_of};
+use quorate_run_test::Today;
 
+use super::caller_args::chosen_day;
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
 
@@ -55,7 +57,7 @@ Examples:
     .long_help(None)),
     mut_arg("seed", |seed| seed.help(SEED_HELP)),
     mut_arg("merge", |merge| merge
-        .conflicts_with_all(["images", "profile", "env_file", "workload", "upgrade_to", "rollback", "set", "names"])))]
+        .conflicts_with_all(["images", "profile", "env_file", "workload", "upgrade_to", "rollback", "set", "today", "names"])))]
 pub(crate) struct RunArgs {
     /// Cluster files, Compose files, or a folder with a compose.yaml. Several Compose files are merged
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge", "file"])]
@@ -83,6 +85,7 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
 fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let RunArgs { campaign, coverage: CoverageArgs { lcov, pool }, .. } = args;
     let names = cluster_names(args.clusters.iter().chain(&args.file).cloned());
+    let today = chosen_day(args.cluster.today, campaign)?.unwrap_or_else(Today::on_host);
     let read = |name: &str, resumed: Option<&Record>| {
         args.cluster.resuming(resumed).read(name.as_ref(), &args.images, output)
     };
@@ -99,6 +102,7 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         let mut cluster =
             known.map_or_else(|| read(file, resumed), |it| Ok(clusters[it].clone()))?;
         args.cluster.apply(&mut cluster, resumed)?;
+        cluster.set_today(today);
         for file in campaign.junit.iter().chain(lcov) {
             cluster = cluster.without_listing_file(file);
         }
@@ -129,6 +133,7 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     };
     let extras = campaign::Extras {
         repeated: &repeated,
+        today: Some(&today.to_string()),
         show,
         pool,
         lcov_file: lcov.as_deref(),

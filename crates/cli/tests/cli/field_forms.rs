@@ -35,7 +35,7 @@ fn a_fault_of_a_cluster_needs_no_field() {
 #[test]
 fn noise_that_is_told_to_do_nothing_gets_a_warning() {
     let text = format!("check = 'true'\n{NODES}[faults.noise]\nloss = '0%'");
-    let run = require!(folder_with(&text)).run("run cluster.toml --seed 1").expect_code(0);
+    let run = require!(folder_with(&text)).run("run cluster.toml --seed 1").expect_code(3);
     assert!(run.stderr.contains("this noise changes no packet"), "{run}");
 }
 

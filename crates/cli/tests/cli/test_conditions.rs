@@ -7,7 +7,7 @@ use quorate_testing::{NotRun, need, need_programs, require};
 
 use crate::common::{Workdir, finish};
 use crate::prerequisites::need_ptrace;
-use crate::test_command::{assert_same_run, text};
+use crate::test_command::{assert_same_run, script, text};
 
 /// A folder with the program `tests`.
 fn program() -> Result<Workdir, NotRun> {
@@ -219,4 +219,34 @@ fn an_edited_margin_or_number_of_processors_is_refused() {
         let refusal = folder.run("replay edited.toml").expect_code(2);
         assert!(refusal.stderr.contains(key), "{refusal}");
     }
+}
+
+#[test]
+fn an_expiry_is_reported_with_its_day_only_if_it_is_near() {
+    let folder = require!(script("[ $(date -u +%Y%m%d) -lt $1 ]"));
+    let args = "--runs 40 -- sh test.sh 20330310";
+    assert_cause_of(&folder, args, "date", "fails from 10 March 2033 on");
+    assert_passes(&folder, "-- sh test.sh 20330601");
+}
+
+#[test]
+fn the_clock_of_files_ticks_during_a_long_computation() {
+    let touch_twice = "touch a; $1; touch b; [ b -nt a ]";
+    let long = "f() { i=0; while [ $i -lt 100000 ]; do i=$((i + 1)); done; }";
+    let folder = require!(script(&format!("{long}; {touch_twice}")));
+    assert_cause_of(&folder, "--runs 40 -- sh test.sh :", "file_tick", "ticks of");
+    assert_passes(&folder, "-- sh test.sh f");
+}
+
+#[test]
+fn an_interpreter_stalls_just_before_its_first_sleep() {
+    require!(need_programs(&["/usr/bin/python3"]));
+    let folder = require!(script(""));
+    let source = "import time
+end, polls = time.monotonic() + 0.05, 0
+while time.monotonic() < end: polls += 1; time.sleep(0.005)
+assert polls";
+    folder.write("a.py", source);
+    finish(&mut campaign(&folder, "--no-shrink --runs 100 -- /usr/bin/python3 -I -S a.py"), "")
+        .expect_code(1);
 }

@@ -209,3 +209,34 @@ fn a_test_gets_a_warning_if_it_skips_itself_in_only_some_runs() {
     let run = folder.run("test --from 1 --runs 12 -- sh test.sh").expect_code(0);
     assert!(run.stdout.contains("skipped what others have passed: coin\n"), "{run}");
 }
+
+#[test]
+fn an_error_of_only_some_runs_is_a_failure_that_can_be_set_aside() {
+    let toss = "[ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] ||";
+    let usual = "printf 'Exception in thread \"a\" a.Meant: x\\n\\tat a.B.run(B.java:7)\\n'";
+    for (error, words) in [
+        (&*usual.replace("Meant", "Late").replace(":7", ":9"), "B.java:9: a.Late: x"),
+        ("sh -c 'kill -SEGV $$' | cat", "crash of `sh` (signal SIGSEGV)"),
+        ("echo 'not ok 1 - inner'", "the output calls inner failed"),
+    ] {
+        let folder = require!(script(&format!("{usual}; {toss} {error}")));
+        let failure = first_failure(&folder, "--no-shrink -- sh test.sh");
+        assert_eq!(
+            [text(&failure, "violation"), text(&failure, "verdict")],
+            ["StrayError", "flaky"]
+        );
+        assert!(text(&failure, "message").contains(words), "{failure}");
+        assert_answer(&folder, &failure, "still-there", 1);
+        let mut command = folder.command("test --from 1 --runs 12 --known-failure");
+        let run = finish(command.args([words, "--", "sh", "test.sh"]), "").expect_code(0);
+        assert!(run.stdout.contains("in 12 of 12 runs, a panic"), "{run}");
+    }
+}
+
+#[test]
+fn a_usual_error_that_a_later_run_lacks_leaves_the_campaign_undecided() {
+    let mostly = "[ $(od -An -N1 -tu1 /dev/urandom) -lt 3 ] || echo 'not ok 1 - inner'";
+    let folder = require!(script(mostly));
+    let run = folder.run("test --from 1 --runs 400 --no-shrink -- sh test.sh").expect_code(3);
+    assert!(run.stdout.contains("undecided: the first runs all had an error"), "{run}");
+}

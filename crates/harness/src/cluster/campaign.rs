@@ -30,6 +30,8 @@ struct Campaign<'a> {
     files: &'a TestFiles,
     quorate: Program<'a>,
     options: &'a Options,
+    /// The paths of the cluster files, one for each size.
+    clusters: Vec<String>,
     /// What replaces [`SCRIPT`], as it is within a string of TOML.
     script: String,
     /// The first line of a saved failure. A stored run has its own nodes and faults, and is no test
@@ -39,8 +41,10 @@ struct Campaign<'a> {
 
 pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Result<(), String> {
     let files = &TestFiles::new(number, &options.variables)?;
-    let settings = format!("{}{:?}", file.to_toml(), options.known_failures);
-    let campaign = Campaign {
+    let texts = String::from_iter(file.for_each_size()?.iter().map(|(_, it)| it.to_toml()));
+    let settings = format!("{texts}{:?}", options.known_failures);
+    let mut campaign = Campaign {
+        clusters: Vec::new(),
         files,
         quorate: Program::find(files, &vocabulary::CLUSTER)?,
         options,
@@ -48,7 +52,11 @@ pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Resu
         stamp: format!("# quorate-harness, with the settings {}\n", checksum(&settings)),
     };
     file.set("directory", files.root.to_string_lossy());
-    files.write(files.path("cluster.toml"), &file.to_toml().replace(SCRIPT, &campaign.script))?;
+    for (suffix, file) in file.for_each_size()? {
+        let path = files.path(&format!("cluster{suffix}.toml"));
+        files.write(&path, &file.to_toml().replace(SCRIPT, &campaign.script))?;
+        campaign.clusters.push(path);
+    }
     files.saved_failures("toml").iter().try_for_each(|saved| campaign.try_saved(saved))?;
     campaign.search()
 }
@@ -56,7 +64,8 @@ pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Resu
 impl Campaign<'_> {
     fn search(&self) -> Result<(), String> {
         let first_seed = self.options.first_seed()?;
-        let runs = self.options.count()?.max(MIN_RUNS);
+        let sizes = self.clusters.len() as u64;
+        let runs = self.options.count()?.div_ceil(sizes).max(MIN_RUNS);
         let time = variable("QUORATE_FOR");
         let bound = time.as_ref().map_or(format!("--runs={runs}"), |time| format!("--for={time}"));
         let mut evidence = Evidence::default();
@@ -72,17 +81,17 @@ impl Campaign<'_> {
                  `Error::no_effect`",
             );
         }
-        let effort =
-            time.map_or(format!("{} runs", MAX_ROUNDS * runs), |it| format!("{it} of runs"));
+        let effort = time
+            .map_or(format!("{} runs", MAX_ROUNDS * runs * sizes), |it| format!("{it} of runs"));
         evidence.conclude(self.files, &effort)
     }
 
     fn run_round(&self, first_seed: u64, bound: &str) -> Result<Record, String> {
         let out = self.files.empty_folder("out")?;
         let from = format!("--from={first_seed}");
-        let cluster = self.files.path("cluster.toml");
-        let words = ["run", &cluster, &from, bound, "--out", &out].map(str::to_owned);
-        let finished = self.quorate.run(words.into_iter().chain(self.options.flags()))?;
+        let words = ["run", &from, bound, "--out", &out].map(str::to_owned);
+        let words = words.into_iter().chain(self.options.flags()).chain(self.clusters.clone());
+        let finished = self.quorate.run(words)?;
         match finished.exit {
             Exit::Passed => {
                 print_summary(&finished.text());

@@ -10,6 +10,7 @@ mod file;
 mod own_model;
 mod roles;
 mod saved_run;
+mod size;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,6 +24,7 @@ use self::executor::Executor;
 pub use self::executor::MainFuture;
 use self::file::ClusterFile;
 use self::roles::{Stage, Times};
+pub use self::size::Size;
 use crate::error::Result;
 use crate::faults::{Fault, Kind, duration_text};
 use crate::machine::Machine;
@@ -76,11 +78,16 @@ impl<'a> Cluster<'a, Blocking> {
         Cluster::with_executor(Executor::Blocking)
     }
 
-    /// Runs `node` on `count` machines, which are named `n0`, `n1` and so on.
+    /// Runs `node` on `count` machines, which are named `n0`, `n1` and so on. A range such as `3..=7`
+    /// tries each of its [sizes](Size).
     ///
     /// The closure is the node's `main`. It starts anew after each crash, should keep its files in
     /// [`Machine::data`], and must not return. If your server runs in the background, wait for it.
-    pub fn nodes(self, count: usize, node: impl FnOnce(&'static Machine) -> Result + 'a) -> Self {
+    pub fn nodes(
+        self,
+        count: impl Size,
+        node: impl FnOnce(&'static Machine) -> Result + 'a,
+    ) -> Self {
         self.add_nodes("nodes", count, async move |machine| node(machine))
     }
 
@@ -89,7 +96,7 @@ impl<'a> Cluster<'a, Blocking> {
     pub fn group(
         self,
         name: &str,
-        count: usize,
+        count: impl Size,
         node: impl FnOnce(&'static Machine) -> Result + 'a,
     ) -> Self {
         self.add_group(name, count, async move |machine| node(machine))
@@ -232,7 +239,7 @@ impl<'a> Cluster<'a, Async> {
     /// in other tasks, end with `std::future::pending().await`.
     pub fn nodes(
         self,
-        count: usize,
+        count: impl Size,
         node: impl AsyncFnOnce(&'static Machine) -> Result + 'a,
     ) -> Self {
         self.add_nodes("nodes", count, node)
@@ -242,7 +249,7 @@ impl<'a> Cluster<'a, Async> {
     pub fn group(
         self,
         name: &str,
-        count: usize,
+        count: impl Size,
         node: impl AsyncFnOnce(&'static Machine) -> Result + 'a,
     ) -> Self {
         self.add_group(name, count, node)
@@ -452,21 +459,21 @@ impl<'a, Style> Cluster<'a, Style> {
     }
 
     fn add_nodes(
-        self,
+        mut self,
         table: &str,
-        count: usize,
+        count: impl Size,
         node: impl AsyncFnOnce(&'static Machine) -> Result + 'a,
     ) -> Self {
-        self.setting(&format!("{table}.count"), count)
-            .add_role(&format!("{table}.command"), |stage| {
-                stage.executor.block_on(roles::serve(stage.machine, node))
-            })
+        self.file.set_sizes(&format!("{table}.count"), count.range());
+        self.add_role(&format!("{table}.command"), |stage| {
+            stage.executor.block_on(roles::serve(stage.machine, node))
+        })
     }
 
     fn add_group(
         mut self,
         name: &str,
-        count: usize,
+        count: impl Size,
         node: impl AsyncFnOnce(&'static Machine) -> Result + 'a,
     ) -> Self {
         self.groups.push(name.to_owned());

@@ -32,6 +32,8 @@ pub(super) struct Recipe {
 
 pub(super) struct Step<M: Model> {
     pub(super) restart: Option<Restart>,
+    /// Whether it begins together with the step before it, if the engine has several callers.
+    pub(super) may_overlap: bool,
     pub(super) operation: M::Operation,
 }
 
@@ -77,14 +79,16 @@ impl Case {
         let step = |recipe: &Recipe| {
             let operation = recipe.tree(&state).current();
             state.apply(&operation);
-            Step { restart: recipe.restart, operation }
+            let may_overlap =
+                recipe.restart.is_none() && recipe.seed.count_ones().is_multiple_of(2);
+            Step { restart: recipe.restart, may_overlap, operation }
         };
         self.0.iter().map(step).collect()
     }
 
     /// A line for each operation, numbered from 1, and for each restart.
     pub(super) fn listing<M: Model>(&self) -> String {
-        let lines = |(Step { restart, operation }, number): (Step<M>, usize)| {
+        let lines = |(Step { restart, operation, .. }, number): (Step<M>, usize)| {
             let restart = match restart {
                 None => "",
                 Some(Restart::Close) => "      the engine is closed, and opened again\n",

@@ -3,6 +3,9 @@
 use crate::error::Result;
 use crate::model::Model;
 
+/// An operation that another thread can carry out.
+pub type Call = Box<dyn FnOnce() -> Result + Send>;
+
 /// A storage engine that should behave like the model `M`.
 ///
 /// You can implement it for a type of another crate, since `M` is yours. Dropping the value has to close
@@ -14,6 +17,14 @@ pub trait Engine<M: Model> {
     /// If the disk has failed. The operation may then take effect or not, and the test goes on with the
     /// next one. Without a fault, an error fails the test.
     fn apply(&mut self, operation: &M::Operation) -> Result<M::Answer>;
+
+    /// The same operation for another thread, if the engine takes several callers at once. Some
+    /// operations that [commute](Model::commute) then overlap, which tests a group commit.
+    ///
+    /// The call has to be durable, and its answer is not checked. The test may drop it unmade.
+    fn call(&mut self, _operation: &M::Operation) -> Option<Call> {
+        None
+    }
 
     /// Reads all that the engine holds, as a state of the model.
     ///

@@ -21,7 +21,7 @@ use std::ops::RangeInclusive;
 use std::path::{self, Path};
 
 use self::case::{Case, Restart};
-pub use self::engine::Engine;
+pub use self::engine::{Call, Engine};
 use self::models::{AsLog, AsMap, Log, LogEngine, Map, MapEngine};
 use self::roles::{CHECK_ROLE, Trial, UNDISTURBED_ROLE, WRITE_ROLE};
 use self::settings::Settings;

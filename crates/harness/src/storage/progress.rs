@@ -19,8 +19,10 @@ pub(super) struct Progress {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
-    /// The next operation is under way. One of the next three takes the place of this event.
+    /// The next operation is under way. `Returned`, `Durable` or `Failed` takes its place.
     Begun,
+    /// The same for one of several that are under way at once, and that commute.
+    Pending,
     Returned,
     /// It has returned, and promised that it and all earlier ones are on disk.
     Durable,
@@ -67,6 +69,7 @@ impl Progress {
             signs = rest.trim_start_matches(|it: char| it.is_ascii_digit());
             events.push(match sign {
                 "b" => Event::Begun,
+                "p" => Event::Pending,
                 "r" => Event::Returned,
                 "d" => Event::Durable,
                 "f" => Event::Failed,
@@ -102,6 +105,7 @@ impl fmt::Display for Progress {
         for event in &self.events {
             match event {
                 Event::Begun => f.write_char('b')?,
+                Event::Pending => f.write_char('p')?,
                 Event::Returned => f.write_char('r')?,
                 Event::Durable => f.write_char('d')?,
                 Event::Failed => f.write_char('f')?,
@@ -124,7 +128,8 @@ impl<M: Model> Expectation<M> {
             Event::Durable => self.older.clear(),
             _ => self.older.extend(self.current.iter().cloned()),
         }
-        let unchanged = if end == Event::Failed { self.current.len() } else { 0 };
+        let may_be_void = matches!(end, Event::Failed | Event::Pending);
+        let unchanged = if may_be_void { self.current.len() } else { 0 };
         self.current.extend_from_within(..unchanged);
         self.current[unchanged..].iter_mut().map(|state| state.apply(operation)).collect()
     }

@@ -23,6 +23,8 @@ pub(super) const UNDISTURBED_ROLE: &str = "undisturbed";
 const LATER_OPERATIONS: usize = 3;
 /// With a line that begins so, a check gives its failure a name.
 const NAME_PREFIX: &str = "quorate-failure: ";
+/// A report shows the lines that begin so between the file operations.
+const STEP_PREFIX: &str = "quorate-step: ";
 /// What the writer prints at a panic.
 const PANIC_LINE: &str = "panicked";
 const MAX_PANIC_CHARS: usize = 600;
@@ -65,6 +67,9 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         let progress = earlier.unwrap_or_default();
         let expectation = self.expectation(&progress);
         PROGRESS.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&progress);
+        if is_restarted {
+            print_line(&format!("{STEP_PREFIX}the engine was killed, and is opened again"));
+        }
         let engine =
             self.open(if is_restarted { "does not open after a kill" } else { "does not open" })?;
         print_line(&progress.to_string());
@@ -72,6 +77,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
             open: &|| (self.open)(self.folder),
             progress: &PROGRESS,
             report: &|progress| print_line(&progress.to_string()),
+            announce: &|step| print_line(&format!("{STEP_PREFIX}{step}")),
             expectation,
             first_error: None,
         };
@@ -137,10 +143,15 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
             open: &|| (self.open)(self.folder),
             progress: &progress,
             report: &|_| {},
+            announce: &|_| {},
             expectation: Progress::default().expectation(state, &[]),
             first_error: None,
         };
-        let steps = later.into_iter().map(|operation| Step { restart: None, operation });
+        let steps = later.into_iter().map(|operation| Step {
+            restart: None,
+            may_overlap: false,
+            operation,
+        });
         writer.write(engine, &Vec::from_iter(steps), false);
         let Writer { expectation, first_error, .. } = writer;
         conclude(&progress.into_inner().unwrap_or_else(PoisonError::into_inner), first_error)
@@ -200,11 +211,9 @@ fn report_panics() {
         if message.is_some_and(|text| text.starts_with("assertion "))
             && let Ok(mut progress) = PROGRESS.try_lock()
         {
-            let text = {
-                // A longer line would not reach the check.
-                let panic = String::from_iter(panic.to_string().chars().take(MAX_PANIC_CHARS));
-                format!("{}; then it has {panic}", describe(&progress))
-            };
+            // A longer line would not reach the check.
+            let panic = String::from_iter(panic.to_string().chars().take(MAX_PANIC_CHARS));
+            let text = format!("{}; then it has {panic}", describe(&progress));
             progress.violation.get_or_insert(("assertion".to_owned(), text));
             print_line(&progress.to_string());
         }
@@ -255,6 +264,10 @@ fn describe(progress: &Progress) -> String {
     };
     if progress.begun() > durable {
         text += &format!(", and begun operation {}", progress.begun());
+    }
+    let pending = Vec::from_iter(progress.numbers_of(Event::Pending).map(|it| it.to_string()));
+    if !pending.is_empty() {
+        text += &format!(", with {} under way in other threads", pending.join(", "));
     }
     let failed = Vec::from_iter(progress.numbers_of(Event::Failed).map(|it| it.to_string()));
     if !failed.is_empty() {

@@ -91,6 +91,10 @@ impl Settings {
         let mut flags = vec![format!("--file-system={file_system}")];
         flags.push(format!("--samples={}", self.samples));
         flags.push(format!("--disk-states={}", self.disk_states));
+        // Workers may spin until another one takes their message, and a case computes little.
+        flags.push("--spin-limit=1s".to_owned());
+        // `contents` reads all that matters, and the control shows that it can fail.
+        flags.push("--known-failure=unjudged".to_owned());
         flags.extend(self.interrupts_recovery.then(|| "--interrupt-recovery".to_owned()));
         flags
     }

@@ -1,16 +1,20 @@
 //! Gives an engine the steps of a case, and follows what it may hold.
 
 use std::fmt::Debug;
+use std::panic;
 use std::sync::{Mutex, PoisonError};
+use std::thread::{self, ScopedJoinHandle};
 
 use super::case::{Restart, Step, excerpt};
-use super::engine::Engine;
+use super::engine::{Call, Engine};
 use super::progress::{Event, Expectation, Progress};
 use crate::error::{Error, Result};
 use crate::model::Model;
 
 /// Each error doubles the number of states that the engine may be in, so a run ends after these.
 const MAX_ERRORS: usize = 4;
+/// One writes, while two wait and can share the next sync.
+const MAX_CALLERS: usize = 3;
 
 pub(super) const WRONG_ANSWER: &str = "unexplained:wrong-answer";
 pub(super) const WRONG_STATE: &str = "unexplained:wrong-state";
@@ -19,7 +23,9 @@ pub(super) struct Writer<'a, M: Model, E> {
     pub(super) open: &'a dyn Fn() -> Result<E>,
     /// A panic's hook needs it too.
     pub(super) progress: &'a Mutex<Progress>,
-    pub(super) report: &'a dyn Fn(&Progress),
+    pub(super) report: &'a (dyn Fn(&Progress) + Sync),
+    /// Takes the words for what the engine is about to do.
+    pub(super) announce: &'a dyn Fn(&str),
     pub(super) expectation: Expectation<M>,
     pub(super) first_error: Option<Error>,
 }
@@ -40,13 +46,14 @@ impl<M: Model, E: Engine<M>> Writer<'_, M, E> {
         steps: &[Step<M>],
         mut is_restarted: bool,
     ) -> Stop<E> {
-        for step in &steps[self.progress().begun()..] {
+        while let rest @ [step, ..] = &steps[self.progress().begun()..] {
             // After a failed sync, the cache would show a new process what the disk lacks. Few engines
             // survive a power loss after that, and it would hide all else that errors find.
             let restart = step.restart.filter(|_| self.first_error.is_none());
             match restart {
                 Some(Restart::Kill) if !is_restarted => return Stop::BeforeKill(engine),
                 Some(Restart::Close) => {
+                    (self.announce)("the engine is closed, and opened again");
                     drop(engine);
                     let Some(again) = self.note_error("it does not open again", (self.open)())
                     else {
@@ -57,13 +64,67 @@ impl<M: Model, E: Engine<M>> Writer<'_, M, E> {
                 _ => {}
             }
             is_restarted = false;
-            if restart.is_some() && !self.settle(&mut engine)
-                || !self.apply(&mut engine, &step.operation)
+            if restart.is_some() && !self.settle(&mut engine) {
+                break;
+            }
+            match Self::overlapping_calls(&mut engine, rest) {
+                calls if calls.len() > 1 => self.call_at_once(calls, rest),
+                calls => {
+                    // It may hold a lock of the engine.
+                    drop(calls);
+                    self.apply(&mut engine, &step.operation);
+                }
+            }
+            let progress = self.progress();
+            if progress.violation.is_some()
+                || progress.numbers_of(Event::Failed).count() >= MAX_ERRORS
             {
                 break;
             }
         }
+        (self.announce)("the engine is closed");
         Stop::Ended
+    }
+
+    /// Those of the first steps, as far as they may overlap.
+    fn overlapping_calls(engine: &mut E, steps: &[Step<M>]) -> Vec<Call> {
+        let fits = |(position, step): &(usize, &Step<M>)| {
+            (*position == 0 || step.may_overlap)
+                && steps[..*position].iter().all(|it| M::commute(&it.operation, &step.operation))
+        };
+        let count = steps.iter().enumerate().take(MAX_CALLERS).take_while(fits).count();
+        let overlapping = if count > 1 { &steps[..count] } else { &[] };
+        overlapping.iter().map_while(|step| engine.call(&step.operation)).collect()
+    }
+
+    /// `calls` are those of the first steps. Each is acknowledged as soon as it returns.
+    fn call_at_once(&mut self, calls: Vec<Call>, steps: &[Step<M>]) {
+        let before = self.progress();
+        let numbers = before.begun() + 1..=before.begun() + calls.len();
+        (self.announce)(&format!(
+            "operations {} to {} begin at once",
+            numbers.start(),
+            numbers.end()
+        ));
+        self.update(|progress| progress.events.extend(calls.iter().map(|_| Event::Pending)));
+        let (progress, report) = (self.progress, self.report);
+        let results = thread::scope(|scope| {
+            let start = |(call, position): (Call, usize)| {
+                scope.spawn(move || {
+                    let result = call();
+                    update(progress, report, |it| it.events[position] = end_of(&result));
+                    result
+                })
+            };
+            let callers = Vec::from_iter(calls.into_iter().zip(before.events.len()..).map(start));
+            let joined = callers.into_iter().map(ScopedJoinHandle::join);
+            Vec::from_iter(joined.map(|it| it.unwrap_or_else(|it| panic::resume_unwind(it))))
+        });
+        for ((result, step), number) in results.into_iter().zip(steps).zip(numbers) {
+            self.expectation.advance(&step.operation, end_of(&result));
+            let what = format!("operation {number}, {}, has failed", short(&step.operation));
+            self.note_error(&what, result);
+        }
     }
 
     /// Learns which state an engine has that was opened again. Returns whether the case goes on.
@@ -85,8 +146,8 @@ impl<M: Model, E: Engine<M>> Writer<'_, M, E> {
         true
     }
 
-    /// Returns whether the case goes on.
-    fn apply(&mut self, engine: &mut E, operation: &M::Operation) -> bool {
+    fn apply(&mut self, engine: &mut E, operation: &M::Operation) {
+        (self.announce)(&format!("operation {} begins", self.progress().begun() + 1));
         self.update(|progress| progress.events.push(Event::Begun));
         let answer = engine.apply(operation);
         let name = format!("operation {}, {},", self.progress().begun(), short(operation));
@@ -108,8 +169,6 @@ impl<M: Model, E: Engine<M>> Writer<'_, M, E> {
             progress.events.push(end);
             progress.violation = progress.violation.take().or(wrong);
         });
-        let progress = self.progress();
-        progress.violation.is_none() && progress.numbers_of(Event::Failed).count() < MAX_ERRORS
     }
 
     fn note_error<T>(&mut self, what: &str, result: Result<T>) -> Option<T> {
@@ -124,10 +183,22 @@ impl<M: Model, E: Engine<M>> Writer<'_, M, E> {
     }
 
     fn update(&self, change: impl FnOnce(&mut Progress)) {
-        let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
-        change(&mut progress);
-        (self.report)(&progress);
+        update(self.progress, self.report, change);
     }
+}
+
+fn update(
+    progress: &Mutex<Progress>,
+    report: &dyn Fn(&Progress),
+    change: impl FnOnce(&mut Progress),
+) {
+    let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+    change(&mut progress);
+    report(&progress);
+}
+
+fn end_of(call: &Result) -> Event {
+    if call.is_ok() { Event::Durable } else { Event::Failed }
 }
 
 /// Two further lines, which show the values where they begin to differ.

@@ -165,6 +165,7 @@ mod samples {
                 );
                 Ok(())
             })
+            .known_failure("no-requests")
             .must_reach("groups have names")
             .must_reach("tasks run between the steps")
             .no_faults()
@@ -186,6 +187,18 @@ mod samples {
                 .no_faults()
                 .run();
         }
+    }
+
+    #[test]
+    #[ignore = "a sample"]
+    fn sizes() {
+        let largest = if has("three") { 3 } else { 2 };
+        let cluster = short(Cluster::new()).no_faults().nodes(1..=largest, |node| {
+            sometimes!(node.nodes().len() == 1, "a node is alone");
+            always!(node.nodes().len() < 3, "there are few nodes");
+            serve(node)
+        });
+        cluster.must_reach("a node is alone").run();
     }
 
     #[test]
@@ -403,4 +416,12 @@ fn progress_shows_the_time_of_a_run_and_an_unoptimised_program() {
         script.wait().unwrap();
         assert!(found.is_some_and(|screen| screen.contains("run at ")), "{jobs} jobs");
     }
+}
+
+#[test]
+fn each_size_of_a_range_gets_runs() {
+    let mut package = require!(Package::new());
+    package.test("sizes").assert_passes_with(&["in 4 runs"]);
+    package.rebuild_with("three");
+    package.test("sizes").assert_fails_with(&["there are few nodes"]);
 }

@@ -7,16 +7,17 @@ use quorate_testing::require;
 use crate::package::Package;
 
 mod samples {
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
     use std::fs::{self, File, OpenOptions};
     use std::io::Write as _;
     use std::path::{Path, PathBuf};
     use std::sync::atomic::{AtomicBool, Ordering};
+    use std::sync::{Arc, Mutex};
 
     use quorate_harness::models::Change;
     use quorate_harness::proptest::prelude::*;
     use quorate_harness::{
-        Engine, LogEngine, MapEngine, Model, Result, Storage, StorageFault, sometimes,
+        Call, Engine, LogEngine, MapEngine, Model, Result, Storage, StorageFault, sometimes,
     };
 
     use crate::package::has;
@@ -216,6 +217,66 @@ mod samples {
         }
     }
 
+    #[derive(Clone, Debug, Default, PartialEq)]
+    struct Members(BTreeSet<u8>);
+
+    impl Model for Members {
+        type Operation = u8;
+        type Answer = ();
+
+        fn operations() -> impl Strategy<Value = u8> {
+            1..=u8::MAX
+        }
+
+        fn apply(&mut self, member: &u8) {
+            self.0.insert(*member);
+        }
+
+        fn commute(_: &u8, _: &u8) -> bool {
+            true
+        }
+    }
+
+    /// A group commit: one sync covers all members that were written before it. It has the length of
+    /// the file that is synced.
+    #[derive(Clone)]
+    struct Group(PathBuf, Arc<Mutex<u64>>);
+
+    impl Engine<Members> for Group {
+        fn apply(&mut self, member: &u8) -> Result {
+            let mut file = OpenOptions::new().append(true).open(&self.0)?;
+            file.write_all(&[*member])?;
+            let own = file.metadata()?.len();
+            let mut synced = self.1.lock()?;
+            if *synced < own {
+                let written = file.metadata()?.len();
+                file.sync_data()?;
+                *synced = if has("counts_late") { file.metadata()?.len() } else { written };
+            }
+            Ok(())
+        }
+
+        fn call(&mut self, &member: &u8) -> Option<Call> {
+            let mut own = self.clone();
+            Some(Box::new(move || own.apply(&member)))
+        }
+
+        fn contents(&mut self) -> Result<Members> {
+            Ok(Members(fs::read(&self.0)?.into_iter().filter(|it| *it != 0).collect()))
+        }
+    }
+
+    #[test]
+    #[ignore = "a sample"]
+    fn group_commit() {
+        let storage = Storage::new(|folder| {
+            OpenOptions::new().create(true).append(true).open(folder.join("log"))?;
+            File::open(folder)?.sync_all()?;
+            Ok(Group(folder.join("log"), Arc::default()))
+        });
+        storage.faults([StorageFault::PowerLoss]).cases(2).operations(6..=6).run();
+    }
+
     #[test]
     #[ignore = "a sample"]
     fn ready_log() {
@@ -270,6 +331,7 @@ fn a_lost_operation_is_shrunk_and_replayed_and_saved_until_it_is_fixed() {
     let found = package.test("synced_log");
     found.assert_fails_with(&[
         "a power loss",
+        "        operation 1 begins\n",
         "acknowledged operation 1",
         "   1. Append(1)\n\nsaved",
     ]);
@@ -397,4 +459,12 @@ fn a_kill_within_a_case_ends_the_process() {
     package.rebuild_with("pid");
     package.rebuild_with("spared");
     package.test("synced_log").assert_passes_with(&["no failure in 1 case"]);
+}
+
+#[test]
+fn several_callers_find_a_group_commit_that_counts_too_many_batches() {
+    let mut package = require!(Package::new());
+    package.test("group_commit").assert_passes_with(&["no failure in 2 cases"]);
+    package.rebuild_with("counts_late");
+    package.test("group_commit").assert_fails_with(&["begin at once", "it holds a wrong state"]);
 }

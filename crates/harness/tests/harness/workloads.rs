@@ -36,6 +36,7 @@ mod samples {
             .think(Duration::from_millis(20))
             .setting("nodes.coverage", false)
             .setting("control", "skip")
+            .known_failure("no-requests")
             .no_faults()
             .without([Kind::Stall])
             .runs(2)

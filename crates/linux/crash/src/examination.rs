@@ -2,6 +2,7 @@
 
 use quorate_base::Error;
 use quorate_linux::fault_points::FileOperation;
+use quorate_linux::temporary_disk;
 use quorate_run_core::plan::Plan;
 
 use super::baseline::Baseline;
@@ -43,6 +44,15 @@ fn lines_without_digits(run: &UndisturbedRun) -> Vec<String> {
     lines
 }
 
+/// Whether the command renames or links a file in a way that fails if `/tmp` is on another disk.
+pub(super) fn moves_across_temporary_folder(crash: &CrashPlan, plan: &Plan) -> Result<bool, Error> {
+    let folder = plan.shown_directory();
+    Ok(Baseline::of(crash, plan)?.run.operations.iter().any(|operation| {
+        let from = operation.from.as_ref();
+        from.is_some_and(|from| temporary_disk::parts([from, &operation.path], &folder))
+    }))
+}
+
 pub(super) fn survey_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result<Survey, Error> {
     let baseline = Baseline::of(crash, plan)?;
     let Baseline { run, reference, reading, .. } = &*baseline;
@@ -65,6 +75,7 @@ pub(super) fn survey_of(crash: &CrashPlan, plan: &Plan, scope: &Scope) -> Result
             .touched_paths()
             .iter()
             .any(|path| reference.keeps_data_in(path)),
+        needs_one_disk: false,
         reads_input: baseline.reads_input,
         killed_programs: run.killed_programs.iter().cloned().collect(),
         mapped_files: mapped.map(|path| shown_path(path, &folder)).collect(),

@@ -37,6 +37,23 @@ pub(super) struct Grid {
     pub(super) pairs: Vec<Pair>,
 }
 
+impl Grid {
+    /// Adds the points and the pairs of the same command with `/tmp` on another disk.
+    pub(super) fn add_with_temporary_disk(&mut self, other: Grid) {
+        let (earlier_points, earlier_pairs) = (self.points.len(), self.pairs.len() as u64);
+        self.operations += other.operations;
+        self.sampled_operations += other.sampled_operations;
+        self.points
+            .extend(other.points.into_iter().map(|it| Point { has_temporary_disk: true, ..it }));
+        self.pairs.extend(other.pairs.into_iter().map(|pair| Pair {
+            seed: Seed(pair.seed.0 + earlier_pairs),
+            point: pair.point + earlier_points,
+            has_temporary_disk: true,
+            ..pair
+        }));
+    }
+}
+
 /// The moment just before a file operation, or just after the command's end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -51,6 +68,8 @@ pub struct Point {
     pub repeats: usize,
     /// Whether a power loss can leave more states here than are tried.
     pub has_untried_states: bool,
+    /// Whether it is one of a second undisturbed run, which has `/tmp` on another disk.
+    pub has_temporary_disk: bool,
 }
 
 /// One run of a sweep.
@@ -66,6 +85,7 @@ pub struct Pair {
     /// Where the same fault strikes again, in the recovery.
     pub in_recovery: Option<Point>,
     pub(super) triggers: Vec<FaultTrigger>,
+    pub(super) has_temporary_disk: bool,
 }
 
 /// What sets a run apart from the plain fault at its point.
@@ -111,6 +131,7 @@ impl Point {
         program: String::new(),
         repeats: 1,
         has_untried_states: false,
+        has_temporary_disk: false,
     };
 
     pub(super) fn before(operation: &FileOperation, repeats: usize, folder: &Path) -> Point {
@@ -120,6 +141,7 @@ impl Point {
             program: operation.program.to_string(),
             repeats,
             has_untried_states: false,
+            has_temporary_disk: false,
         }
     }
 }
@@ -127,9 +149,10 @@ impl Point {
 impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.operation == Point::END.operation {
-            true => f.write_str("after the end"),
-            false => write!(f, "{} {}", self.operation, self.path),
+            true => f.write_str("after the end")?,
+            false => write!(f, "{} {}", self.operation, self.path)?,
         }
+        f.write_str(if self.has_temporary_disk { ", with /tmp on another disk" } else { "" })
     }
 }
 
@@ -147,6 +170,8 @@ impl Pair {
     }
 
     pub(super) fn applied_to(&self, plan: &Plan) -> Plan {
-        Plan { triggers: self.triggers.clone(), ..plan.clone() }
+        let mut plan = Plan { triggers: self.triggers.clone(), ..plan.clone() };
+        plan.conditions.has_temporary_disk |= self.has_temporary_disk;
+        plan
     }
 }

@@ -30,7 +30,8 @@
 //!    that a power loss can leave at the points, and each state is tried once. The last point lies
 //!    after the command's end. A trigger's `onset` keeps the kernel from drawing how a full disk or
 //!    a failed sync turns out. `examination.rs` then gives the user's check or reader its control
-//!    (`check/control.rs`), and notes what no run can judge.
+//!    (`check/control.rs`), and notes what no run can judge. A command that moves a file out of
+//!    `/tmp` gets a second baseline and its points too, with that folder on another disk.
 //! 4. Seed n is the n-th **pair**, and its plan is the baseline's with one trigger. So a sweep is
 //!    an ordinary campaign without a search. Pairs come in the order of time, and each job keeps
 //!    one checkpoint, which it moves from point to point.

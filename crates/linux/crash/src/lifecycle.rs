@@ -329,6 +329,8 @@ impl Recovery {
             folder: &cx.plan.shown_directory(),
             fault: self.fault,
             variant: cx.plan.triggers.first().and_then(Variant::of),
+            has_temporary_disk: cx.plan.conditions.has_temporary_disk,
+            output: (&cx.jobs.kept_output, &cx.jobs.kept_output_times),
             operations: &Vec::from_iter(operations.cloned()),
             reads: &self.reads,
             recovery_start: self.first_operation,

@@ -357,6 +357,7 @@ fn add_point(grid: &mut Grid, point: Point, triggers: Vec<FaultTrigger>, losses:
         return;
     }
     grid.pairs.extend(triggers.into_iter().map(|trigger| Pair {
+        has_temporary_disk: false,
         seed: FIRST_SEED,
         point: grid.points.len(),
         fault: trigger.fault,

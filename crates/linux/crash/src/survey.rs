@@ -18,6 +18,8 @@ pub struct Survey {
     pub mapped_files: Vec<String>,
     /// Whether its output counts as acknowledgements, and yet all comes after its file operations.
     pub holds_back_output: bool,
+    /// Whether it fails if `/tmp` is on another disk, since it moves a file from there.
+    pub needs_one_disk: bool,
     /// The result of the control. The default check has none.
     pub control: Option<Noticed>,
     /// `None` without a reader.

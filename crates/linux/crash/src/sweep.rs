@@ -10,7 +10,7 @@ use quorate_engine::campaign::Report;
 use quorate_run_core::cluster::Cluster;
 
 use super::findings::SweepFindings;
-use super::grid::{FIRST_SEED, Grid, Pair, Point};
+use super::grid::{FIRST_SEED, Grid, Pair, PlainFault, Point};
 use super::planner::CrashPlanner;
 use super::survey::{Noticed, Survey};
 use super::{examination, pairing};
@@ -61,8 +61,21 @@ impl Sweep {
             plan = planner.undisturbed_plan(&cluster);
             pairing::run_undisturbed(&planner.crash, &plan)?;
         }
-        let grid = Arc::new(pairing::grid_of(&planner.crash, &plan, &planner.scope)?);
-        let survey = examination::survey_of(&planner.crash, &plan, &planner.scope)?;
+        let mut grid = pairing::grid_of(&planner.crash, &plan, &planner.scope)?;
+        let mut survey = examination::survey_of(&planner.crash, &plan, &planner.scope)?;
+        // Libraries then fall back to a copy, which is no atomic save.
+        if examination::moves_across_temporary_folder(&planner.crash, &plan)? {
+            plan.conditions.has_temporary_disk = true;
+            match pairing::run_undisturbed(&planner.crash, &plan) {
+                Ok(()) => grid.add_with_temporary_disk(pairing::grid_of(
+                    &planner.crash,
+                    &plan,
+                    &planner.scope,
+                )?),
+                Err(_) => survey.needs_one_disk = true,
+            }
+        }
+        let grid = Arc::new(grid);
         // A campaign can be resumed only while its seeds mean the same pairs.
         for pair in &grid.pairs {
             cluster.text +=
@@ -135,7 +148,13 @@ impl Sweep {
         let plain = BTreeMap::from_iter(plain);
         let repeated = |seed: &Seed| {
             let has_effect = !findings.without_effect.contains(seed);
-            plain.get(findings.repeats.get(seed).filter(|_| has_effect)?).copied()
+            let PlainFault { point, fault } = *findings.repeats.get(seed).filter(|_| has_effect)?;
+            // A run counts only the points of its own undisturbed run.
+            let is_of_second =
+                self.pairs().get((seed.0 - FIRST_SEED.0) as usize)?.has_temporary_disk;
+            let earlier =
+                self.points().partition_point(|it| is_of_second && !it.has_temporary_disk);
+            plain.get(&PlainFault { point: earlier + point, fault }).copied()
         };
         Vec::from_iter(self.pairs().iter().map(|pair| {
             // A Ctrl-C may in turn repeat an earlier one. The bound is for a damaged record.

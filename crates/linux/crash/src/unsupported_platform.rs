@@ -33,3 +33,7 @@ pub(super) fn states_at_fault(_: &CrashPlan, _: &Plan, _: usize) -> Result<LossS
 pub(super) fn struck_operation(_: &CrashPlan, _: &Plan) -> Option<FileOperation> {
     None
 }
+
+pub(super) fn moves_across_temporary_folder(_: &CrashPlan, _: &Plan) -> Result<bool, Error> {
+    Ok(false)
+}

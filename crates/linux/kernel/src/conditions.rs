@@ -25,6 +25,13 @@ pub struct Conditions {
     /// Without this, the times of files are exact.
     #[serde(rename = "file_tick_ns", skip_serializing_if = "Option::is_none")]
     pub file_tick: Option<Nanos>,
+    /// Whether that clock also ticks in a step that really computes for long. Such a run depends on
+    /// the host, so it only serves to confirm another one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ticks_in_long_steps: bool,
+    /// Whether the temporary folders are [file systems of their own](crate::temporary_disk).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_temporary_disk: bool,
     /// Without this, they count upwards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub free_ports: Option<FreePorts>,

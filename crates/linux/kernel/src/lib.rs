@@ -63,6 +63,7 @@ pub mod processor_features;
 pub mod request_points;
 pub mod strace_line;
 pub mod sysctls;
+pub mod temporary_disk;
 
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", target_arch = "x86_64"))] {

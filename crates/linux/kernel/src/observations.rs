@@ -35,6 +35,10 @@ pub enum Observation {
     Clock,
     /// A wait with a deadline, which may end late.
     Timeout,
+    /// Such a wait has given the plan its time zero.
+    TimeoutAtZero,
+    /// A step has taken longer than any tick of the files' clock, in real time.
+    LongStep,
     /// A further thread, which may run before or after the others.
     Thread,
     /// The same for a process.

@@ -1,7 +1,7 @@
 //! What the kernel has seen go wrong in runs that have passed, under any front end.
 //!
 //! Programs hide a child's crash or a refused connection as easily as an exception, and may do so on
-//! purpose. So these fail no run, and a pass names them.
+//! purpose. So each front end decides what follows from these.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,11 +10,13 @@ use quorate_base::counts::{first_of, plural};
 use quorate_engine::campaign::RunCounts;
 use serde::{Deserialize, Serialize};
 
+pub(crate) const NEVER_ACCEPTED: &str = "no connection was ever accepted, so less was tested";
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Anomalies {
     /// The programs that a fatal signal has ended while their command went on, each with that signal.
-    pub(crate) crashes: RunCounts,
+    pub crashes: RunCounts,
     /// The ports that have taken none of a run's connections.
     pub(crate) closed_ports: RunCounts,
     pub(crate) open_ports: BTreeSet<String>,
@@ -27,19 +29,21 @@ impl Anomalies {
         self.open_ports.extend(other.open_ports);
     }
 
-    /// The warnings of a pass of so many runs.
-    pub fn warnings(&self, runs: u64) -> Vec<String> {
-        let mut warnings = Vec::new();
-        if let Some(crashes) = most_frequent(&self.crashes) {
-            warnings.push(format!("a crash has failed no run: {crashes}"));
-        }
-        // A fault may refuse a rare connection, and a free port is another one in each run.
+    /// What a pass has to say of the crashes.
+    pub fn warning_of_crashes(&self) -> Option<String> {
+        Some(format!("a crash has failed no run: {}", most_frequent(&self.crashes)?))
+    }
+
+    /// The same for the ports that have taken no connection in so many runs.
+    pub fn warning_of_ports(&self, runs: u64) -> Option<String> {
+        Some(format!("{NEVER_ACCEPTED}: {}", most_frequent(&self.never_open(runs))?))
+    }
+
+    /// A fault may refuse a rare connection, and a free port is another one in each run.
+    pub(crate) fn never_open(&self, runs: u64) -> BTreeMap<String, u64> {
         let mut closed = BTreeMap::clone(&self.closed_ports);
         closed.retain(|port, count| *count > runs / 2 && !self.open_ports.contains(port));
-        if let Some(ports) = most_frequent(&closed) {
-            warnings.push(format!("no connection was ever accepted, so less was tested: {ports}"));
-        }
-        warnings
+        closed
     }
 }
 

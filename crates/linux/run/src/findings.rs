@@ -37,6 +37,9 @@ pub struct ClusterFindings {
     /// The exceptions and the excused panics, each with its number of runs.
     pub(crate) uncaught_errors: BTreeMap<String, u64>,
     pub(crate) anomalies: Anomalies,
+    /// These names also set aside what would leave the campaign undecided.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) known_failures: BTreeSet<String>,
     /// Whether the user has given something that could notice a loss of data.
     pub(crate) has_check: bool,
     /// No run has one: the campaign adds it at its end.
@@ -174,6 +177,7 @@ impl Findings for ClusterFindings {
         merge_by_name(&mut self.replies, other.replies, ReplyCounts::merge);
         merge_by_name(&mut self.uncaught_errors, other.uncaught_errors, add);
         self.anomalies.merge(other.anomalies);
+        self.known_failures.extend(other.known_failures);
         self.has_check |= other.has_check;
         self.control = self.control.take().max(other.control);
     }

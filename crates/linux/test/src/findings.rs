@@ -44,6 +44,9 @@ pub struct TestFindings {
     /// By their places, or else by their words.
     #[serde(default)]
     pub uncaught: BTreeMap<String, Sighting>,
+    /// The keys of the usual errors that a run with all tests has lacked.
+    #[serde(default)]
+    pub unsteady_errors: BTreeSet<String>,
     /// The lines that look like errors, by their first words.
     #[serde(default)]
     pub printed_errors: BTreeMap<String, Sighting>,
@@ -160,6 +163,28 @@ impl TestFindings {
         self.uncaught.entry(key).or_insert(Sighting { runs: 1, message });
     }
 
+    /// The texts of what has gone wrong without failing a test, by keys that other runs have too.
+    pub fn stray_errors(&self) -> BTreeMap<String, String> {
+        let uncaught = self.uncaught.iter().map(|(key, it)| (key.clone(), it.message.clone()));
+        let crashes =
+            self.anomalies.crashes.keys().map(|it| (it.clone(), format!("crash of {it}")));
+        let printed = self.ignored_failures.keys();
+        let printed = printed.map(|it| (it.clone(), format!("the output calls {it} failed")));
+        uncaught.chain(crashes).chain(printed).collect()
+    }
+
+    pub(crate) fn forget_stray_error(&mut self, key: &str) {
+        self.uncaught.remove(key);
+        self.anomalies.crashes.forget(key);
+        self.ignored_failures.forget(key);
+    }
+
+    /// Whether this is the key of an exception whose place is not known.
+    pub(crate) fn lacks_place(&self, key: &str) -> bool {
+        let has_none = |it: &Sighting| Assertion::of_message("", &it.message).place.is_none();
+        self.uncaught.get(key).is_some_and(has_none)
+    }
+
     /// Numbers and paths vary between runs, and so may all that follows the first words.
     pub(crate) fn note_printed_error(&mut self, line: String) {
         let is_steady = |word: &&str| !word.contains(|it: char| it.is_numeric() || it == '/');
@@ -209,6 +234,7 @@ impl Findings for TestFindings {
         self.self_skipped_tests.merge(other.self_skipped_tests);
         self.ignored_failures.merge(other.ignored_failures);
         merge_sightings(&mut self.uncaught, other.uncaught);
+        self.unsteady_errors.extend(other.unsteady_errors);
         merge_sightings(&mut self.printed_errors, other.printed_errors);
         self.anomalies.merge(other.anomalies);
         self.adapted_runs = self.adapted_runs.saturating_add(other.adapted_runs);

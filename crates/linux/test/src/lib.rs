@@ -19,8 +19,7 @@
 //!    has the adapters that order tests, and report each attempt.
 //! 4. The run ends with its command (`lifecycle`). It fails by the exit code, or by any failed
 //!    attempt of a test. `test_output` reads names and messages from what it printed. What fails no
-//!    test, such as a thread's exception, goes to the findings, from which
-//!    `crates/cli/src/commands/test_command/caveats.rs` makes warnings.
+//!    test, such as a thread's exception, fails the run unless each run has it (`usual_errors`).
 //! 5. Shrinking leaves the fewest tests, choices and stalls, and one more run logs what other
 //!    threads did during the stalls. `causes` confirms each choice by experiment, and
 //!    `diagnosis.rs` measures the rate.
@@ -64,6 +63,7 @@ mod target;
 mod test_output;
 mod test_plan;
 mod turns;
+mod usual_errors;
 mod variations;
 mod verification;
 
@@ -99,7 +99,7 @@ pub use self::selection::{Request, Selection};
 pub use self::survey::survey;
 pub use self::target::Target;
 use self::test_plan::{DEFAULT_MARGIN, TestPlan};
-pub use self::test_plan::{command_of, is_test};
+pub use self::test_plan::{command_of, is_test, varied_start};
 pub use self::verification::{Aim, Observed, Verification};
 
 /// The scale of a test's sleeps and timeouts, from which the lengths of its stalls follow.
@@ -167,6 +167,7 @@ pub fn cluster_of(target: &Target, settings: &Settings, campaign: &CampaignSetti
         plain_processors: Some(settings.processors),
         neighbour: None,
         chosen: target.focus.iter().flat_map(|it| it.chosen.clone()).collect(),
+        baseline: Some(target.baseline.clone()).filter(|it| !it.is_empty()),
     };
     let planner = Arc::new(TestPlanner::of_target(test, target));
     // A resumed campaign compares this to detect a change. Shards differ in their folders.

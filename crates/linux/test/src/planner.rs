@@ -3,7 +3,7 @@
 
 use std::any::Any;
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -20,7 +20,7 @@ use quorate_run_core::plan::{Choice, Plan, Project};
 use super::interleaving::{self, Profile};
 use super::neighbour::Candidate;
 use super::variations::{Draw, VARIATIONS, with_reset};
-use super::{TestPlan, frameworks, new_starts};
+use super::{TestPlan, frameworks, new_starts, usual_errors};
 use crate::focus::{Company, Focus};
 use crate::target::Target;
 use crate::test_plan::margin_of;
@@ -49,11 +49,7 @@ impl Planner for TestPlanner {
         if self.turns(&whole).whole_one_in().is_some_and(|one_in| !seed.0.is_multiple_of(one_in)) {
             profile = self.profile_of_part_number(&whole, seed.0);
         }
-        let plan = match whole.costly_start() {
-            Some(start) => interleaving::fork(start, Nanos::ZERO, seed, &profile),
-            None => interleaving::draw(self.plain_plan(cluster, seed), &profile),
-        };
-        self.vary(plan, &profile)
+        self.independent_plan(cluster, seed, &whole, &profile)
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
@@ -115,6 +111,21 @@ impl TestPlanner {
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
         (&*cluster.planner as &dyn Any).downcast_ref()
+    }
+
+    /// One that has no parent. `profile` is the `whole` one, or that of a part.
+    fn independent_plan(
+        &self,
+        cluster: &Cluster,
+        seed: Seed,
+        whole: &Profile,
+        profile: &Profile,
+    ) -> Plan {
+        let plan = match whole.costly_start() {
+            Some(start) => interleaving::fork(start, Nanos::ZERO, seed, profile),
+            None => interleaving::draw(self.plain_plan(cluster, seed), profile),
+        };
+        self.vary(plan, profile)
     }
 
     pub(super) fn new_start(&self, cluster: &Cluster, seed: Seed) -> Plan {
@@ -189,6 +200,7 @@ impl TestPlanner {
 
     /// Draws the choices of a new start, or of a fork. One that branches off later keeps its parent's.
     fn vary(&self, mut plan: Plan, profile: &Profile) -> Plan {
+        plan.tests.usual_errors.clone_from(&profile.test_control.usual_errors);
         let seed = plan.origin.seed;
         let neighbours = self.neighbours.get().map_or(&[][..], Vec::as_slice);
         let branch_time = plan.branches.last().map(|it| it.at);
@@ -228,13 +240,23 @@ impl TestPlanner {
             );
             plan.tests.order = self.plain_order();
             plan.tests.plain_order = self.plain_order();
-            let profile = Arc::new(interleaving::measure(&plan));
+            let mut profile = interleaving::measure(&plan);
+            profile.test_control.usual_errors = self.usual_errors(cluster, &profile);
+            let profile = Arc::new(profile);
             // One that was cut short serves only a run that is cancelled too.
             if !Cancellation::current().is_due() {
                 *known = Some(Arc::clone(&profile));
             }
             profile
         })
+    }
+
+    /// `None` if no run has passed, since a failure may have ended each before its errors.
+    fn usual_errors(&self, cluster: &Cluster, profile: &Profile) -> Option<BTreeSet<String>> {
+        let first = profile.first_run.as_ref().filter(|it| it.has_passed)?;
+        let plans = (1..).map(|seed| self.independent_plan(cluster, Seed(seed), profile, profile));
+        let plans = plans.map(|plan| with_order(plan, self.plain_order()));
+        Some(usual_errors::among(first.stray_errors.clone(), plans))
     }
 
     /// `None` before the first run.

@@ -7,6 +7,7 @@ use quorate_run_core::front_ends::caller::{file_name, folder_name, shell_line};
 use quorate_run_core::plan::test_harness::{Harness, HarnessKind};
 
 use crate::focus::Focus;
+use crate::selection::baseline::Baseline;
 
 /// Such a program is often a script that starts many processes before the interpreter. A version may
 /// follow its name.
@@ -40,8 +41,7 @@ pub struct Target {
     pub(super) only_test: Option<String>,
     /// The tests that `--changed` or `--failed` has chosen in it.
     pub chosen: Vec<String>,
-    /// The names of those failures that the baseline has too.
-    pub excused: Vec<String>,
+    pub(super) baseline: Baseline,
     /// Whether it has no chosen test, and runs only beside a program that has.
     pub is_only_neighbour: bool,
     pub(super) focus: Option<Focus>,

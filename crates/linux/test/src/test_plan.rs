@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::invocation::Invocation;
 use super::neighbour::Neighbour;
+use super::selection::baseline::Baseline;
 
 /// A test has to survive any shorter delay, unless the user asks for another margin.
 pub(super) const DEFAULT_MARGIN: Nanos = Nanos::from_secs(1);
@@ -47,6 +48,8 @@ pub(crate) struct TestPlan {
     /// If there are any, the failures of other tests do not fail a run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) chosen: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) baseline: Option<Baseline>,
 }
 
 /// Any timeout fires after some delay. A test that needs this much or more to fail is not flaky.
@@ -74,8 +77,21 @@ pub(super) fn today_of(plan: &Plan) -> Option<Today> {
     plan.front_end.downcast::<TestPlan>()?.today
 }
 
+/// When a run has begun, in words, unless plain runs begin then too.
+#[must_use]
+pub fn varied_start(plan: &Plan) -> Option<String> {
+    let start = plan.start_time();
+    let (hour, minute, second) = start.as_hms();
+    (start != today_of(plan)?.plain_start())
+        .then(|| format!("{} at {hour:02}:{minute:02}:{second:02} UTC", start.date()))
+}
+
 pub(super) fn chosen_in(plan: &Plan) -> &[String] {
     plan.front_end.downcast::<TestPlan>().map_or(&[], |it| &it.chosen)
+}
+
+pub(super) fn baseline_of(plan: &Plan) -> Option<&Baseline> {
+    plan.front_end.downcast::<TestPlan>()?.baseline.as_ref()
 }
 
 pub(super) fn has_launcher(plan: &Plan) -> bool {

@@ -75,6 +75,8 @@ pub(crate) struct Observer<'a, S: Subject> {
     reporter: Option<&'a dyn Reporter<S>>,
     findings: &'a dyn Fn() -> Stored,
     assurance: &'a dyn Fn(&Report) -> Assurance,
+    /// It goes into the campaign's record.
+    pub(crate) today: Option<&'a str>,
     output: &'a Output,
     progress: Progress,
     pooling: Option<Pooling>,
@@ -113,6 +115,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             pooling: campaign.sharing.as_ref().map(|it| {
                 Pooling::new(&it.directory, it.launch.clone(), it.max_wait, &campaign.report)
             }),
+            today: None,
             done: 0,
             announced: BTreeSet::new(),
             file: campaign.file.clone(),
@@ -397,7 +400,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         record.assurance = (self.assurance)(report);
         let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
         record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
-        if let Some(today) = self.reporter.and_then(|it| it.facts().today) {
+        if let Some(today) = self.today {
             record.diagnoses.insert(recorded_day::KEY.to_owned(), today.into());
         }
         if let Some(grid) = self.reporter.and_then(|it| it.grid(report)) {

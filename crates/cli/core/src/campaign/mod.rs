@@ -205,6 +205,8 @@ type Finder<'a, S> = &'a dyn Fn(&str, &Path, Option<&Record>) -> Result<S, Error
 pub struct Extras<'a, F = NoFindings> {
     /// The options that `--resume` needs again, each after a space.
     pub repeated: &'a str,
+    /// The day from which the campaign counts, for its record.
+    pub today: Option<&'a str>,
     /// Prints more about the runs, before the summary.
     pub show: &'a dyn Fn(&Report) -> Result<(), Error>,
     /// The search begins with what the campaigns at these paths have learnt.
@@ -227,6 +229,7 @@ impl<F> Default for Extras<'_, F> {
     fn default() -> Self {
         Extras {
             repeated: "",
+            today: None,
             show: &|_| Ok(()),
             pool: &[],
             pairs: Pairs::default(),
@@ -336,6 +339,7 @@ pub fn run_with<S: Subject + 'static, F: Findings>(
     }
     let stored = &|| findings.map(CampaignFindings::to_stored).unwrap_or_default();
     let mut observer = Observer::new(&campaign, &interrupt, reporter, stored, assurance, output);
+    observer.today = extras.today;
     let mut report = campaign.report.clone();
     observer.begin(&report);
     let on_run = &mut |report: &mut Report, failed| {

@@ -60,8 +60,6 @@ pub struct CommandFacts {
     pub first_activity: &'static str,
     /// Whether a failure takes so long to examine that a notice comes first.
     pub announces_failures: bool,
-    /// The day from which the campaign counts, for its record.
-    pub today: Option<String>,
     /// The number of runs in a whole sweep. One that `--runs` has cut short resumes up to that.
     pub all_runs: Option<u64>,
 }

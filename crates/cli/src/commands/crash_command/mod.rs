@@ -97,6 +97,7 @@ fn run_campaign(
     let repeated = args.repeated();
     let extras = Extras {
         repeated: &repeated,
+        today: Some(&settings.today.to_string()),
         show: &conclude,
         findings: Some(findings),
         assurance: &|report| reporter.conclusion(report).shown_assurance(),

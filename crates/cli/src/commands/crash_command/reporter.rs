@@ -41,7 +41,6 @@ impl Reporter<Cluster> for CrashReporter<'_> {
             command: "crash",
             first_activity: "going to the first point",
             announces_failures: false,
-            today: Some(self.settings.today.into()),
             all_runs: Some(self.sweep.pairs().len() as u64),
         }
     }

@@ -98,6 +98,8 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let found = RefCell::new(None::<(String, Cluster)>);
     let find = |file: &str, out: &Path, resumed: Option<&Record>| {
         let mut cluster = read_cluster(file.as_ref(), output)?.without_listing(out);
+        // Its nodes have no certificates, and a seed should give the same run on any day.
+        cluster.set_today(quorate_run_test::Today::default());
         if let Some(file) = &args.campaign.junit {
             cluster = cluster.without_listing_file(file);
         }

@@ -9,6 +9,7 @@ use quorate_cli_core::help::heading;
 use quorate_cli_core::output::Output;
 use quorate_run_core::Cluster;
 
+use crate::commands::caller_args::today_of_environment;
 use crate::commands::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 
 #[derive(Debug, Args)]
@@ -38,6 +39,9 @@ impl SeedArgs {
         let mut cluster = self.cluster.read(path, images, output)?;
         self.cluster.check_placeholders(std::slice::from_ref(&cluster), name)?;
         self.cluster.apply(&mut cluster, None)?;
+        if let Some(today) = self.cluster.today.or(today_of_environment()?) {
+            cluster.set_today(today);
+        }
         Ok(cluster)
     }
 

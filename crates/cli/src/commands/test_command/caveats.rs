@@ -25,6 +25,15 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
             format!("the command does not run {tests}"),
         );
     }
+    let errors = findings.stray_errors();
+    for key in findings.unsteady_errors.iter().take(MAX_LISTED_EXCEPTIONS) {
+        let text = format!(
+            "the first runs all had an error that failed no test, and a later one did not: {}; \
+             have a test wait for it and expect it, or fix it",
+            errors.get(key).unwrap_or(key)
+        );
+        assurance.add(Condition::Judged, Standing::Missing, text);
+    }
     let mut warn = |text: String| assurance.add(Condition::Judged, Standing::Caveat, text);
     let share = |part: u64| format!("{} of {}", count(part), plural(runs, "run"));
     // One that all runs have is the likeliest to be meant.
@@ -56,7 +65,10 @@ pub(super) fn add_caveats(assurance: &mut Assurance, findings: &TestFindings, ru
         let tests = first_of(MAX_LISTED_TESTS, sometimes_skipped);
         warn(format!("some runs have skipped what others have passed: {tests}"));
     }
-    findings.anomalies.warnings(runs).into_iter().for_each(&mut warn);
+    // A test of a refused connection is as common as one of an exception.
+    let anomalies =
+        [findings.anomalies.warning_of_crashes(), findings.anomalies.warning_of_ports(runs)];
+    anomalies.into_iter().flatten().for_each(&mut warn);
     if let Some(runs) = findings.ignored_failures.values().next() {
         let tests = first_of(1, findings.ignored_failures.keys());
         warn(format!(

@@ -18,7 +18,7 @@ use quorate_cli_core::exit_codes::{Exit, shortcomings};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{Assurance, Condition, Ended, MarkKind, Report, Standing};
 use quorate_run_core::Choice;
-use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFindings, Today};
+use quorate_run_test::{Evidence, Margin, NativeRun, SimpleSchedules, TestFindings};
 use serde_json::{Value, json};
 
 use super::args::DEFAULT_TIME;
@@ -41,8 +41,6 @@ pub(super) struct Circumstances {
     pub(super) native: Option<NativeRun>,
     /// Whether the user has chosen the time limit, and so accepts the runs that fit into it.
     pub(super) has_own_time_limit: bool,
-    /// `None` in a merge, whose campaigns may be of several days.
-    pub(super) today: Option<Today>,
 }
 
 pub(super) struct Conclusion<'a> {
@@ -73,7 +71,7 @@ impl<'a> Conclusion<'a> {
             Exit::Violation
         } else if !self.report.failures.is_empty() {
             Exit::of_campaign(self.report)
-        } else if is_unfinished || self.gap().is_some() {
+        } else if is_unfinished || self.assurance_of_runs().standing() == Standing::Missing {
             Exit::Undecided
         } else {
             Exit::Success
@@ -108,7 +106,7 @@ impl<'a> Conclusion<'a> {
                 "these were chosen, and have not run: {}",
                 first_of(MAX_LISTED_TESTS, unrun)
             );
-            assurance.add(Condition::Work, Standing::Caveat, text);
+            assurance.add(Condition::Work, Standing::Missing, text);
         }
         if let Some(gap) = self.gap() {
             assurance.add(Condition::Work, Standing::Missing, gap);

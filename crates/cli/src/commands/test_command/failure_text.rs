@@ -11,7 +11,7 @@ use quorate_base::user_text::{printable, shell_path};
 use quorate_engine::campaign::{Failure, Investigation, MAX_REPORT_LINES};
 use quorate_engine::trace::excerpt;
 use quorate_run_core::{Access, CLOCK_READING, Plan, SourceLine, WAKE_UP};
-use quorate_run_test::{Explanation, Rate, Switch, SwitchSide, Switches, Verdict};
+use quorate_run_test::{Explanation, Rate, Switch, SwitchSide, Switches, Verdict, varied_start};
 
 use super::causes;
 use super::source_excerpts::{self, MAX_SOURCE_CHARACTERS, Place, find_source, shown_path};
@@ -127,11 +127,16 @@ fn places(written: &Investigation<Plan>, switches: &Switches) -> Vec<Place> {
 }
 
 fn format_explanation(written: &Investigation<Plan>, explanation: Option<&Explanation>) -> String {
+    // Each other date takes a new start, so the experiments may not have got to those.
+    let has_cause = explanation.is_some_and(|it| !it.causes.is_empty());
+    let start = varied_start(&written.schedule).filter(|_| !has_cause);
+    let start = start.map(|start| format!("The run began on {start}.\n")).unwrap_or_default();
     let Some(explanation) = explanation else {
         let repro = shell_path(&written.artifacts.repro);
-        return format!("To find the cause: {} shrink {repro}", quorate());
+        return format!("{start}To find the cause: {} shrink {repro}", quorate());
     };
-    causes::format(explanation)
+    start
+        + &causes::format(explanation)
         + &format_switches(&explanation.switches, written.schedule.directory())
 }
 

@@ -71,7 +71,7 @@ fn run_campaign(
     let native = args.native.then(|| run_natively(args, output)).transpose()?;
     let today =
         options.merge.is_empty().then(|| args.choices.today(&options, output)).transpose()?;
-    let circumstances = Circumstances { native, has_own_time_limit: args.has_time_limit(), today };
+    let circumstances = Circumstances { native, has_own_time_limit: args.has_time_limit() };
     let (clusters, chosen) = match today {
         Some(today) => clusters(args, request, &options, today, output)?,
         None => (Vec::new(), None),
@@ -108,8 +108,10 @@ fn run_campaign(
     };
     let names = clusters.iter().map(|it| it.name().to_owned()).collect();
     let repeated = args.repeated();
+    let today = today.map(String::from);
     let extras = Extras {
         repeated: &repeated,
+        today: today.as_deref(),
         show: &conclude,
         findings: Some(&reporter.findings),
         complete: &|_| {
@@ -198,7 +200,6 @@ fn clusters(
     for target in targets {
         let mut cluster = machine_of(&target);
         args.known_failures.apply(&mut cluster, resumed.as_ref())?;
-        target.excused.iter().try_for_each(|name| cluster.add_known_failure(name))?;
         programs.push((target, cluster));
     }
     let clusters = survey(&programs, &|target| {

@@ -182,7 +182,6 @@ impl Reporter<Cluster> for TestReporter {
             command: "test",
             first_activity: "profiling the tests",
             announces_failures: true,
-            today: self.circumstances.today.map(String::from),
             all_runs: None,
         }
     }

@@ -29,7 +29,7 @@ pub(super) struct SelectionArgs {
     /// Uncommitted and untracked files count too. If the change touches no test, the exit code is 0.
     #[arg(long, value_name = "BASE", conflicts_with_all = ["merge", "failed"], help_heading = HEADING)]
     changed: Option<String>,
-    /// Set aside the tests that fail in these JUnit files or folders, so that only a new flake counts
+    /// Set aside the failures that these JUnit files or folders have too, so that only a new flake counts
     #[arg(long, value_name = "REPORT", num_args = 1.., requires = "changed")]
     #[arg(conflicts_with = "failed", help_heading = HEADING)]
     baseline: Vec<PathBuf>,

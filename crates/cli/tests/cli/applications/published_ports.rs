@@ -55,7 +55,7 @@ x-quorate: {length: 10ms, settle: 0s, faults: {}, control: skip, check: 'bash pr
         "9000: 70 70 9001: 70 - 9002: - 71 9010: 70 - 9011: 71 - \
          9020: 71 71 9021: 71 71 9022: - - 70: - - 71 - 53\n",
     );
-    folder.run(&format!("{RUN} --runs 1 --no-shrink")).expect_code(0);
+    folder.run(&format!("{RUN} --runs 1 --no-shrink --known-failure port*")).expect_code(0);
 }
 
 #[test]

@@ -63,7 +63,9 @@ fn a_recording_gives_the_login_the_write_its_changes_and_the_reads() {
     ] {
         let folder = notes(&format!("LOGIN: 1, BUG: {bug}"), CRASH, "requests: {har: visit.har}");
         folder.write("visit.har", &recording());
-        let run = folder.run(&format!("{RUN} --runs {seeds} --max-failures 1 --no-shrink"));
+        let run = folder.run(&format!(
+            "{RUN} --runs {seeds} --max-failures 1 --no-shrink --known-failure GET*/settings"
+        ));
         assert_has(&run.expect_code(code), parts);
     }
 }

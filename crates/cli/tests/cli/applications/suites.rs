@@ -56,17 +56,21 @@ fn tests_get_further_tries_after_the_faults() {
     require!(need_ptrace());
     let folder = notes("", "", "workload: bash tests {start}");
     // They fail from their third start, the first under the faults, until a while after those.
-    add_tests(&folder, "(( $1 < 2 || EPOCHSECONDS % 3600 > 8 )) || fail 'not yet'");
+    add_tests(&folder, "(( $1 < 2 || EPOCHSECONDS % 1800 > 8 )) || fail 'not yet'");
     folder.run("replay compose.yaml --seed 1 --out one").expect_code(0);
     assert!(folder.read("one/output.log").contains("not yet"));
 }
 
 #[test]
-fn a_server_error_that_the_tests_overlook_gets_a_warning() {
+fn a_server_error_that_the_tests_overlook_is_undecided_until_it_is_set_aside() {
     require!(need_ptrace());
     let folder = notes("", "", "workload: bash tests");
     add_tests(&folder, "call 'GET /broken'");
-    let run = folder.run(&format!("{RUN} --runs 1")).expect_code(0);
+    let run = folder.run(&format!("{RUN} --runs 1")).expect_code(3);
+    assert_has(&run, &["undecided: never succeeded: GET /broken"]);
+    let run = folder
+        .run(&format!("{RUN} --runs 1 --known-failure GET*/broken --known-failure control"))
+        .expect_code(0);
     assert_has(&run, &["warning: never succeeded: GET /broken"]);
 }
 

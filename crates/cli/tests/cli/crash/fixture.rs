@@ -11,6 +11,9 @@ pub(super) const IN_PLACE: &str = "echo new > data";
 pub(super) const ATOMIC: &str =
     "echo new > data.tmp && sync data.tmp && mv data.tmp data && sync .";
 
+/// With these a sweep passes although it could not judge a file.
+pub(super) const UNJUDGED: &str = "--known-failure=unjudged";
+
 /// A folder with a file `data` that holds `old`, and with this script as `save.sh`.
 pub(super) fn project(script: &str) -> Result<Workdir, NotRun> {
     need_ptrace()?;

@@ -25,7 +25,7 @@ fn a_check_names_its_failure_or_tells_unexplained_ones_apart() {
 
 #[test]
 fn a_log_whose_lines_are_written_again_is_data_but_a_cache_is_not() {
-    for (file, code) in [("work-log.txt", 1), ("cache.txt", 0)] {
+    for (file, code) in [("work-log.txt", 1), ("cache.txt", 3)] {
         let script = format!("old=$(cat {file}); printf '%s\\nthree apples\\n' \"$old\" > {file}");
         let folder = require!(project(&script));
         folder.write(file, "one pear\ntwo plums\n");

@@ -35,18 +35,23 @@ fn a_fault_that_the_command_does_not_notice_is_not_listed_as_injected() {
 
 #[test]
 fn a_command_with_nothing_to_do_gets_no_plain_pass() {
-    for (script, words) in
-        [(": > t; rm t", "as they were"), ("echo ran >> app.log", "named like logs")]
-    {
-        let found = results(&require!(project(script)), &["--faults", "kill"], 0);
-        assert!(found.assurance("work", "caveat").contains(words), "{found:?}");
+    for (script, code, standing, words) in [
+        (": > t; rm t", 0, "caveat", "as they were"),
+        ("echo ran >> app.log", 3, "missing", "named like logs"),
+    ] {
+        let found = results(&require!(project(script)), &["--faults", "kill"], code);
+        assert!(found.assurance("work", standing).contains(words), "{found:?}");
     }
 }
 
 #[test]
 fn an_unjudged_run_is_counted_and_gets_no_tick() {
     let folder = require!(project("echo a >> data; echo b >> data"));
-    let run = crash(&folder, &["--faults", "kill", "--junit", "r.xml"]).expect_code(0);
+    let run = crash(&folder, &["--faults", "kill"]).expect_code(3);
+    assert!(run.stdout.contains("--known-failure unjudged:data"), "{run}");
+    crash(&folder, &["--faults", "kill", "--known-failure", "unjudged:other"]).expect_code(3);
+    let flags = ["--faults", "kill", "--known-failure", "unjudged:data", "--junit", "r.xml"];
+    let run = crash(&folder, &flags).expect_code(0);
     for part in ["warning: 1 run unjudged", "harms data", "\npassed (with 1 warning): no failure"] {
         assert!(run.stdout.contains(part), "{part}\n{run}");
     }
@@ -58,10 +63,13 @@ fn an_unjudged_run_is_counted_and_gets_no_tick() {
 
 #[test]
 fn dropped_input_and_killed_daemons_are_named() {
-    for (start, words) in [("cat", "standard input"), ("sleep 9 &\n:", "not tested: sleep")] {
+    for (start, code, standing, words) in [
+        ("cat", 3, "missing", "standard input"),
+        ("sleep 9 &\n:", 0, "caveat", "not tested: sleep"),
+    ] {
         let folder = require!(project(&format!("{start}; {ATOMIC}")));
-        let found = results(&folder, &["--faults", "kill"], 0);
-        assert!(found.assurance("judged", "caveat").contains(words), "{found:?}");
+        let found = results(&folder, &["--faults", "kill"], code);
+        assert!(found.assurance("judged", standing).contains(words), "{found:?}");
     }
 }
 
@@ -143,7 +151,20 @@ fn whole_files_that_may_not_fit_each_other_are_unjudged() {
         let folder = require!(project(&save));
         folder.write("left", "1\n");
         folder.write("right", "5\n");
-        let warnings = results(&folder, &["--faults", "kill"], 0).assurance("judged", "caveat");
+        let found = results(&folder, &["--faults", "kill"], if is_judged { 0 } else { 3 });
+        let warnings = found.assurance("judged", "missing");
         assert_eq!(!warnings.contains("harms right"), is_judged, "{warnings}");
     }
+}
+
+#[test]
+fn a_save_by_way_of_the_temporary_folder_is_also_swept_with_that_on_another_disk() {
+    let save = "{ cat data; echo more; } > /tmp/new$$; sync /tmp/new$$";
+    let folder = require!(project(&format!("set -e; {save}; mv /tmp/new$$ data")));
+    let run = crash(&folder, &["--faults", "kill"]).expect_code(1);
+    assert!(run.stdout.contains("In this run /tmp is on another disk"), "{run}");
+
+    let folder = require!(project(&format!("set -e; {save}; ln -f /tmp/new$$ new; mv new data")));
+    let run = crash(&folder, &["--faults", "kill"]).expect_code(0);
+    assert!(run.stdout.contains("the command fails where /tmp is on another disk"), "{run}");
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use quorate_testing::{need_programs, require};
 use serde_json::{Value, json};
 
-use super::fixture::{ATOMIC, IN_PLACE, crash, crash_command, project, results};
+use super::fixture::{ATOMIC, IN_PLACE, UNJUDGED, crash, crash_command, project, results};
 use crate::common::{Workdir, finish};
 
 /// It passes if a command that has succeeded has left `new` in the file `data`.
@@ -70,7 +70,7 @@ fn one_mistake_in_many_files_under_all_faults_is_one_failure() {
     let files = &found.summary["extents"][0]["files"];
     assert_eq!(*files, json!(["one.txt", "three.txt", "two.txt"]));
 
-    results(&folder, &["--faults", "kill", "--known-failure", "truncate-in-place:sh"], 0);
+    results(&folder, &["--faults", "kill", "--known-failure", "truncate-in-place:sh", UNJUDGED], 0);
     let flags = ["--faults", "kill", "--known-failure", "truncate-in-place:sh:one.txt"];
     assert_eq!(reports(&folder, &flags)[0]["files"][0]["path"], "three.txt");
 }

@@ -40,7 +40,8 @@ fn a_workload_that_never_succeeds_is_undecided() {
     let [wrong_path, others @ ..] = runs;
     let wrong_path = require!(wrong_path);
     assert_claim(&wrong_path, "work", "missing: the workload made 2 requests, and none succeeded");
-    let never = "caveat: never succeeded: GET /books/* (a client → shelf) got 401 ×1, 404 ×1";
+    let never = "missing: never succeeded: GET /books/* (a client → shelf) got 401 ×1, 404 ×1. \
+        To set it aside: --known-failure 'GET /books/*'";
     assert_eq!(assurance(&wrong_path, "judged"), [never]);
     for run in others {
         let work = assurance(&require!(run), "work").concat();
@@ -54,7 +55,9 @@ fn errors_are_told_apart_by_what_explains_them() {
     let requests = requests.map(|path| format!("\"shelf 80 /{path}\"")).join(" ");
     let mut shown = Vec::new();
     for faults in ["", "[faults.clock_jump]\ncount = 1"] {
-        let run = require!(folder_asking(&requests, faults)).run(RUN).expect_code(0);
+        let run = require!(folder_asking(&requests, faults))
+            .run(&format!("{RUN} --known-failure GET*/loans/*"))
+            .expect_code(0);
         shown.extend([assurance(&run, "work"), assurance(&run, "judged")].concat());
         shown.push(String::new());
     }
@@ -65,7 +68,7 @@ fn errors_are_told_apart_by_what_explains_them() {
 fn the_counts_are_the_same_with_any_jobs_and_add_up_over_shards() {
     let folder = require!(folder_asking(r#""shelf 80 /books/200" "shelf 80 /loans/404""#, ""));
     let counts = |args: &str| {
-        let run = folder.run(&format!("run {args} --format json")).expect_code(0);
+        let run = folder.run(&format!("run {args} --format json")).expect_code(3);
         [assurance(&run, "work"), assurance(&run, "judged")].concat()
     };
     let campaign = "cluster.toml --from 1 --runs 4";
@@ -78,10 +81,10 @@ fn the_counts_are_the_same_with_any_jobs_and_add_up_over_shards() {
 }
 
 #[test]
-fn faults_that_have_no_effect_leave_a_warning() {
+fn faults_that_have_no_effect_leave_the_campaign_undecided() {
     let faults = "[faults.sync_error]\ncount = 1";
-    let run = require!(folder_asking(r#""shelf 80 /200""#, faults)).run(RUN).expect_code(0);
-    assert_claim(&run, "work", "caveat: none of the faults took effect");
+    let run = require!(folder_asking(r#""shelf 80 /200""#, faults)).run(RUN).expect_code(3);
+    assert_claim(&run, "work", "missing: none of the faults took effect");
 }
 
 /// `front` fails if `back` does not answer with success. The new `back` may lack the path, or fail.

@@ -9,7 +9,7 @@ use crate::common::Workdir;
 use crate::run_programs::folder_with;
 use crate::transcript::outline;
 
-const MISSED: &str = "caveat: the check noticed nothing";
+const MISSED: &str = "missing: the check noticed nothing";
 const RUN: &str = "run cluster.toml --from 1 --runs 1 --format json";
 
 /// `/put/NAME` makes a file, and `/has/NAME` looks for it. It does not start without its folder.
@@ -47,13 +47,14 @@ fn checked_by(check: &str, settings: &str) -> String {
 }
 
 #[test]
-fn a_check_that_cannot_fail_gets_a_warning_that_a_setting_turns_into_an_error_or_silences() {
+fn a_check_that_cannot_fail_is_undecided_unless_a_setting_says_otherwise() {
     let folder = require!(folder(""));
     let blind = format!("{HAS}; echo checked");
     let runs = [
         (HAS, "", 0),
-        (&*blind, "", 0),
-        (&*blind, "control = 'error'", 3),
+        (&*blind, "", 3),
+        (&*blind, "control = 'warn'", 0),
+        (&*blind, "known_failures = ['control']", 0),
         (&*blind, "control = 'skip'", 0),
     ];
     let runs = runs.map(|(check, settings, code)| {
@@ -120,7 +121,7 @@ fn each_kind_of_workload_gets_its_chance_to_notice() {
     let folder = require!(folder(""));
     let control = |clients: &str| {
         folder.write("cluster.toml", &cluster("", clients));
-        assurance(&folder.run(RUN).expect_code(0), "control").concat()
+        assurance(&folder.run(RUN), "control").concat()
     };
     // It checks once it is told to finish.
     let at_finish = control(&format!("command = '{PUT}; read finish; sleep 1; {HAS}'"));
@@ -155,7 +156,7 @@ fn a_history_notices_the_loss_unless_its_client_answers_from_its_own_memory() {
     let noticed = "shown: with the nodes' data destroyed, a run fails (linearizability)";
     assert_claim(&folder.run(RUN).expect_code(0), "control", noticed);
     folder.write("client", &client(":"));
-    assert_claim(&folder.run(RUN).expect_code(0), "control", MISSED);
+    assert_claim(&folder.run(RUN).expect_code(3), "control", MISSED);
 }
 
 #[test]
@@ -178,5 +179,5 @@ fn services_get_new_volumes_and_their_jobs_run_again() {
     let noticed = "shown: with the nodes' data destroyed, a run fails (CheckFailed)";
     assert_claim(&folder.run(run).expect_code(0), "control", noticed);
     folder.write("compose.yaml", &compose("true"));
-    assert_claim(&folder.run(run).expect_code(0), "control", MISSED);
+    assert_claim(&folder.run(run).expect_code(3), "control", MISSED);
 }

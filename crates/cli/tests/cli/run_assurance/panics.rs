@@ -159,3 +159,27 @@ fn a_pass_warns_of_services_that_were_restarted_or_show_no_health() {
         ]
     );
 }
+
+#[test]
+fn a_crash_of_a_nodes_child_fails_the_run_although_the_node_goes_on() {
+    let command = "echo up; sh -c 'kill -SEGV $$'; exec sleep infinity";
+    let folder = require!(folder_with(&cluster(command, "")));
+    let run = folder.run(&format!("{RUN} --format json")).expect_code(1);
+    assert_eq!(run.json_lines()[0]["violation"], "ChildCrashed", "{run}");
+    folder.run(&format!("{RUN} --known-failure SIGSEGV")).expect_code(0);
+}
+
+#[test]
+fn the_clocks_start_today_unless_the_file_has_a_year_and_a_saved_run_keeps_its_date() {
+    let cluster = cluster("echo up; date -u +'on %F'; exec sleep infinity", "");
+    let folder = require!(folder_with(&format!("fails_on = '^on '\n{cluster}")));
+    let run = folder.run(&format!("{RUN} --today 2041-03-04")).expect_code(1);
+    assert!(run.stdout.contains("on 2041-03-04"), "{run}");
+    let replay = folder.run("replay out/cluster-1").expect_code(1);
+    assert!(replay.stdout.contains("on 2041-03-04"), "{replay}");
+    folder.run("run --resume out --today 2041-03-05").expect_refusal();
+    folder.write("cluster.toml", &format!("year = 2052\n{}", folder.read("cluster.toml")));
+    let run = folder.run(RUN).expect_code(1);
+    // A machine's clock may be a little behind.
+    assert!(run.stdout.contains("on 205"), "{run}");
+}

@@ -143,13 +143,16 @@ fn a_changed_test_in_another_language_runs_the_whole_command() {
 fn a_baseline_excuses_an_old_flake_but_no_test_that_never_passes() {
     let folder = require!(project(&["go", "git"], &[GO_MODULE, ("shop_test.go", GO_TESTS)]));
     begin_change(&folder);
-    edit(&folder, "shop_test.go", "\"lost\"", "\"no luck\"");
+    edit(&folder, "shop_test.go", "Intn(2)", "Intn(3)");
     let old = first_failure(&folder, "--changed base --no-shrink --junit main.xml -- go test");
     assert_eq!(text(&old, "test"), "TestLottery");
     let args = "--from 1 --runs 12 --changed base --baseline main.xml -- go test";
     assert!(summary(&folder, args, 0)["known_failures"]["TestLottery"].as_u64() > Some(0));
-    edit(&folder, "shop_test.go", "Intn(2)", "Intn(1)");
+    edit(&folder, "shop_test.go", "Intn(3)", "Intn(1)");
     assert!(text(&summary(&folder, args, 3), "gap").contains("has never passed"));
+    edit(&folder, "shop_test.go", "Intn(1)", "Intn(3)");
+    edit(&folder, "shop_test.go", "\"lost\"", "\"no luck\"");
+    summary(&folder, &format!("--no-shrink {args}"), 1);
 }
 
 #[test]

@@ -100,6 +100,14 @@ impl<K: Ord> RunCounts<K> {
         self.0.insert(key, 1);
     }
 
+    /// Takes back what was noted.
+    pub fn forget<Q: Ord + ?Sized>(&mut self, key: &Q)
+    where
+        K: std::borrow::Borrow<Q>,
+    {
+        self.0.remove(key);
+    }
+
     /// The sums saturate, since the numbers may come from a file.
     pub fn merge(&mut self, other: Self) {
         for (key, runs) in other.0 {

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::blob::{Blob, Digest};
 use crate::error::Result;
 use crate::model::Model;
-use crate::storage::Engine;
+use crate::storage::{Call, Engine};
 
 /// Few keys make the operations meet.
 const KEYS: u8 = 8;
@@ -21,6 +21,12 @@ pub type Change = (Vec<u8>, Option<Vec<u8>>);
 pub trait MapEngine {
     /// Makes all changes or none, and returns when they are durable. No key comes twice.
     fn commit(&mut self, changes: Vec<Change>) -> Result;
+
+    /// The same commit for another thread, if the engine takes several callers at once. Commits of
+    /// different keys then overlap. The test may drop the call unmade.
+    fn commit_later(&mut self, _changes: Vec<Change>) -> Option<Call> {
+        None
+    }
 
     /// All keys with their values, in any order.
     fn scan(&mut self) -> Result<Vec<(Vec<u8>, Vec<u8>)>>;
@@ -74,6 +80,13 @@ impl Model for Map {
         }
         None
     }
+
+    fn commute(one: &MapOperation, other: &MapOperation) -> bool {
+        let (MapOperation::Commit(one), MapOperation::Commit(other)) = (one, other) else {
+            return false;
+        };
+        one.keys().all(|key| !other.contains_key(key))
+    }
 }
 
 /// A [`MapEngine`] as an [`Engine`].
@@ -83,15 +96,15 @@ pub struct AsMap<E>(pub(crate) E);
 impl<E: MapEngine> Engine<Map> for AsMap<E> {
     fn apply(&mut self, operation: &MapOperation) -> Result<Option<Map>> {
         match operation {
-            MapOperation::Commit(changes) => {
-                let change = |(key, value): (&String, &Option<Blob>)| {
-                    (key.clone().into_bytes(), value.map(Blob::bytes))
-                };
-                self.0.commit(changes.iter().map(change).collect()).map(|()| None)
-            }
+            MapOperation::Commit(changes) => self.0.commit(changes_of(changes)).map(|()| None),
             MapOperation::Scan => self.contents().map(Some),
             MapOperation::Maintain => self.0.maintain().map(|()| None),
         }
+    }
+
+    fn call(&mut self, operation: &MapOperation) -> Option<Call> {
+        let MapOperation::Commit(changes) = operation else { return None };
+        self.0.commit_later(changes_of(changes))
     }
 
     fn contents(&mut self) -> Result<Map> {
@@ -111,4 +124,8 @@ impl<E: MapEngine> Engine<Map> for AsMap<E> {
     fn is_durable(operation: &MapOperation) -> bool {
         matches!(operation, MapOperation::Commit(_))
     }
+}
+
+fn changes_of(values: &BTreeMap<String, Option<Blob>>) -> Vec<Change> {
+    values.iter().map(|(key, value)| (key.clone().into_bytes(), value.map(Blob::bytes))).collect()
 }

@@ -18,6 +18,9 @@ pub struct FailureReport {
     pub(super) fault: PointFault,
     /// As in the grid of its sweep.
     pub(super) variant: Option<Variant>,
+    /// Whether `/tmp` is on another disk in this run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_temporary_disk: bool,
     pub(super) mistake: Option<Mistake>,
     /// The one that has made the mistake.
     pub(super) program: Option<String>,
@@ -46,6 +49,9 @@ pub struct FailureReport {
 pub(super) struct WindowEntry {
     /// It counts all file operations of the command, from 1.
     pub(super) number: usize,
+    /// What the command has last said that it does, unless the entry before has the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) step: Option<String>,
     pub(super) program: String,
     pub(super) operation: OperationKind,
     pub(super) path: String,

@@ -13,6 +13,9 @@ use crate::wrong_line::WrongLine;
 
 /// A rename has two paths in its line.
 const MAX_PATH_CHARS: usize = 44;
+const TEMPORARY_DISK_HINT: &str = "\
+In this run /tmp is on another disk, as on many machines, so a move from there is a copy.
+Create the temporary file in the folder of the one that it replaces.";
 const OLD_STATE_HINT: &str = "\
 No file has changed, so the check rejects the files as they were before the command.
 A fault can come before the first write: have the check accept the old state too,
@@ -21,6 +24,7 @@ or ask for the new one only if $QUORATE_STATUS is 0.";
 impl fmt::Display for FailureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut paragraphs = vec![vec![self.headline.clone()], self.window_lines()];
+        paragraphs.extend(self.has_temporary_disk.then(|| vec![TEMPORARY_DISK_HINT.to_owned()]));
         paragraphs.extend(self.power_loss.iter().map(PowerLossFacts::lines));
         // Contents do not show what is wrong with a mode, a folder or a link.
         let differing =
@@ -46,6 +50,7 @@ impl FailureReport {
         let mut of_recovery = Vec::new();
         for (entry, row) in self.window.iter().zip(rows) {
             let part = if entry.in_recovery { &mut of_recovery } else { &mut lines };
+            part.extend(entry.step.iter().map(|step| format!("        {step}")));
             let fault = entry.at_fault.then(|| self.fault_line(entry.in_recovery));
             match self.variant == Some(Variant::Halfway) && !entry.in_recovery {
                 true => part.extend([row].into_iter().chain(fault)),

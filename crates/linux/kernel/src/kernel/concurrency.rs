@@ -21,6 +21,23 @@ impl Kernel {
         }
     }
 
+    pub(super) fn note_timeout(&mut self) {
+        self.world.observations.note(Observation::Timeout);
+        let awaited = self.world.awaited_concurrency;
+        self.note_concurrency(Concurrency::Thread);
+        if awaited != self.world.awaited_concurrency {
+            self.world.observations.note(Observation::TimeoutAtZero);
+        }
+    }
+
+    /// Comes before each turn.
+    pub(crate) fn await_readings_if_due(&mut self) {
+        let world = &mut self.world;
+        if world.awaits_reading_from.take_if(|step| *step <= world.steps).is_some() {
+            world.awaited_concurrency = world.awaited_concurrency.and(Some(Concurrency::Reading));
+        }
+    }
+
     pub(crate) fn note_clock_reading(&mut self) {
         self.world.observations.note(Observation::Clock);
         self.note_concurrency(Concurrency::Reading);

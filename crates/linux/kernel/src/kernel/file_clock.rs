@@ -8,6 +8,7 @@ use quorate_world::{Nanos, NodeId};
 
 use super::clocks::ClockKind;
 use super::world::World;
+use crate::observations::Observation;
 
 /// Computing takes almost no simulated time, so work that spans several real ticks would fit into one.
 /// The clock therefore also ticks as if each step took this long. That is the order of an
@@ -33,6 +34,14 @@ impl World {
         if let Some(tick) = self.config.conditions.file_tick
             && self.steps.is_multiple_of(tick.as_nanos() / WORK_OF_STEP.as_nanos())
         {
+            self.last_extra_tick = self.now.as_nanos();
+        }
+    }
+
+    /// Comes after a step during which any real clock would have ticked.
+    pub(crate) fn note_long_step(&mut self) {
+        self.observations.note(Observation::LongStep);
+        if self.config.conditions.ticks_in_long_steps {
             self.last_extra_tick = self.now.as_nanos();
         }
     }

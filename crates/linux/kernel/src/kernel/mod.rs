@@ -353,8 +353,7 @@ impl Kernel {
     pub(crate) fn block(&mut self, thread: ThreadId, keys: Vec<WaitKey>, is_busy: bool) {
         let has_timeout = self.scheduler.progress(thread).is_some_and(|it| it.deadline.is_some());
         if has_timeout && !is_busy {
-            self.world.observations.note(Observation::Timeout);
-            self.note_concurrency(Concurrency::Thread);
+            self.note_timeout();
         }
         let siblings = &self.processes[self.processes[thread].process].threads;
         self.scheduler.block(&mut self.world, thread, keys, siblings);

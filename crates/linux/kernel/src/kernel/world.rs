@@ -40,6 +40,8 @@ pub struct World {
     pub(crate) notices: VecDeque<Notice>,
     /// What gives the one [`Notice::Concurrent`].
     pub awaited_concurrency: Option<Concurrency>,
+    /// From this step on, a reading of a clock is enough for that.
+    pub awaits_reading_from: Option<u64>,
     /// Each once, with the one that was made last at the end.
     pub unmet_requests: Vec<UnmetRequest>,
     /// The standard input of the latest job that gets none.
@@ -170,6 +172,7 @@ impl World {
             requests: Requests::default(),
             notices: VecDeque::new(),
             awaited_concurrency: None,
+            awaits_reading_from: None,
             unmet_requests: Vec::new(),
             empty_input: None,
             has_wanted_input: false,

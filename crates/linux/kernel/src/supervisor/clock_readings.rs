@@ -50,6 +50,7 @@ pub(super) fn set_clocks(
     node: NodeId,
     stops_at_reading: bool,
 ) {
+    kernel.await_readings_if_due();
     let world = &mut kernel.world;
     let chance = &mut kernel.scheduler.chance;
     let is_preempted = chance.chance(world.config.scheduling.preempt_ppm);

@@ -26,6 +26,7 @@ mod hangs;
 mod hit_log;
 mod hooks;
 mod line_coverage;
+mod long_steps;
 pub(crate) mod probe;
 mod processor;
 mod reading_watch;
@@ -275,6 +276,8 @@ impl Supervisor {
         if let Some(strace) = &mut self.tracees.strace {
             strace.release_before(self.slices.first_uncertain_step(kernel));
         }
+        let conditions = &kernel.world.config.conditions;
+        let timer = long_steps::StepTimer::start(conditions, &self.tracees[id].tracee);
         let (stop, stall) =
             self.tracees.take_turn(kernel, id, |kernel, tracees| match &mut self.probe {
                 Some(probe) => probe.resume(kernel, tracees, id),
@@ -290,6 +293,9 @@ impl Supervisor {
         let world = &mut kernel.world;
         (world.now, world.steps) = (world.now + STEP_TIME, world.steps + 1);
         world.tick_for_work();
+        if timer.is_some_and(|it| it.is_long(tracee)) {
+            world.note_long_step();
+        }
         let registers = &tracee.registers;
         for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
             world.hash.mix(word);

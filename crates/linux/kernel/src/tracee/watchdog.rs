@@ -267,6 +267,11 @@ impl Tracee {
         self.bytes_in_rollup("Pss:")
     }
 
+    /// The real processor time of this thread so far.
+    pub(crate) fn time_used(&self) -> Option<Duration> {
+        time_used_by(self.tid)
+    }
+
     /// A figure of its `smaps_rollup`, or 0 if Linux does not tell it.
     pub(super) fn bytes_in_rollup(&self, label: &str) -> u64 {
         let text = std::fs::read_to_string(format!("/proc/{}/smaps_rollup", self.tid));

@@ -4,10 +4,13 @@ use quorate_base::advice::Setting;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Standing;
 
-use super::Statement;
+use super::{Statement, doubts};
 use crate::cluster::{Cluster, ControlSetting};
 use crate::findings::{ClusterFindings, Control, ControlResult};
 use crate::simulation::run_control;
+
+const MISSED: &str = "the check noticed nothing: a run passes with the nodes' data destroyed. Have it \
+    read back what was written, or set `control` to \"skip\"";
 
 impl Cluster {
     /// Returns what to add to the findings of a campaign without failures that began at a seed. It
@@ -23,14 +26,17 @@ impl Cluster {
             return ClusterFindings::default();
         }
         let result = run_control(self.plan(from));
-        let control = Control { result, is_required: setting == ControlSetting::Error };
+        let is_required = setting == ControlSetting::Error
+            || setting == ControlSetting::Auto && result == ControlResult::Missed;
+        let control = Control { result, is_required };
         ClusterFindings { control: Some(control), ..ClusterFindings::default() }
     }
 }
 
-pub(super) fn statement(Control { result, is_required }: &Control) -> Statement {
+pub(super) fn statement(findings: &ClusterFindings) -> Option<Statement> {
+    let Control { result, is_required } = findings.control.as_ref()?;
     let doubt = if *is_required { Standing::Missing } else { Standing::Caveat };
-    match result {
+    Some(match result {
         ControlResult::NoData => (
             doubt,
             "the check is untried: the nodes write nothing to their disks during the workload, and a \
@@ -48,11 +54,7 @@ pub(super) fn statement(Control { result, is_required }: &Control) -> Statement 
         ControlResult::Inconclusive(reason) => {
             (doubt, format!("the check is untried on destroyed data: {reason}"))
         }
-        ControlResult::Missed => (
-            doubt,
-            "the check noticed nothing: a run passes with the nodes' data destroyed. Have it read \
-             back what was written, or set `control` to \"skip\""
-                .to_owned(),
-        ),
-    }
+        ControlResult::Missed if *is_required => doubts::doubt(MISSED, "control", findings),
+        ControlResult::Missed => (doubt, MISSED.to_owned()),
+    })
 }

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use quorate_base::counts::{count, plural};
 use quorate_engine::campaign::Standing;
 
+use super::doubts::{Doubt, doubts, list};
 use super::{Statement, listed};
+use crate::anomalies::NEVER_ACCEPTED;
 use crate::findings::{ClusterFindings, ReplyCounts};
 
 /// A request that is made only after a fault, such as a retry, may fail a few times by chance.
@@ -40,9 +42,15 @@ pub(super) fn statements(
             statements.push((Standing::Caveat, format!("{heading}: {names}")));
         }
     }
-    statements
-        .extend(findings.anomalies.warnings(runs).into_iter().map(|it| (Standing::Caveat, it)));
-    let mut shapes = BTreeMap::<Errors, Vec<(u64, String)>>::new();
+    statements.extend(findings.anomalies.warning_of_crashes().map(|it| (Standing::Caveat, it)));
+    let ports = findings.anomalies.never_open(runs).into_iter();
+    let ports = ports.map(|(port, runs)| Doubt {
+        text: format!("{port} in {}", plural(runs, "run")),
+        name: port,
+        count: runs,
+    });
+    statements.extend(doubts(NEVER_ACCEPTED, ports.collect(), findings, is_verbose));
+    let mut shapes = BTreeMap::<Errors, Vec<Doubt>>::new();
     for (shape, counts) in &findings.replies {
         if let Some(kind) = Errors::of(counts) {
             shapes.entry(kind).or_default().push(entry(shape, counts, kind));
@@ -50,11 +58,14 @@ pub(super) fn statements(
     }
     for (kind, entries) in shapes {
         let (standing, heading) = match kind {
-            Errors::NeverSucceeded => (Standing::Caveat, "never succeeded"),
+            Errors::NeverSucceeded => {
+                statements.extend(doubts("never succeeded", entries, findings, is_verbose));
+                continue;
+            }
             Errors::Unexplained => (Standing::Caveat, "errors without any fault"),
             Errors::Expected => (Standing::Shown, "expected errors"),
         };
-        statements.push((standing, format!("{heading}: {}", listed(entries, is_verbose))));
+        statements.push((standing, format!("{heading}: {}", list(entries, is_verbose))));
     }
     if statements.is_empty() && findings.has_judged_errors {
         let text = "no exception and no error answer was left unjudged";
@@ -82,7 +93,7 @@ impl Errors {
     }
 }
 
-fn entry(shape: &str, counts: &ReplyCounts, kind: Errors) -> (u64, String) {
+fn entry(shape: &str, counts: &ReplyCounts, kind: Errors) -> Doubt {
     let mut errors = counts.other_errors.clone();
     if kind != Errors::Unexplained {
         for (code, times) in &counts.errors_under_faults {
@@ -91,7 +102,10 @@ fn entry(shape: &str, counts: &ReplyCounts, kind: Errors) -> (u64, String) {
         }
     }
     let codes = errors.iter().map(|(code, times)| format!("{code} ×{}", count(*times)));
-    (sum(&errors), format!("{shape} got {}", Vec::from_iter(codes).join(", ")))
+    let text = format!("{shape} got {}", Vec::from_iter(codes).join(", "));
+    // The caller and the callee follow the request.
+    let name = shape.rsplit_once(" (").map_or(shape, |(request, _)| request).to_owned();
+    Doubt { name, text, count: sum(&errors) }
 }
 
 fn sum(errors: &BTreeMap<String, u64>) -> u64 {

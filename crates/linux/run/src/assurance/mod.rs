@@ -5,8 +5,10 @@
 //! | `work` | whether the workload has reached the system, and the faults have struck it |
 //! | `judged` | the error answers, exceptions and ends of services that have failed no run |
 //! | `control` | makes the run with destroyed data, and says whether the check has noticed that |
+//! | `doubts` | lets the user set aside what would leave the campaign undecided |
 
 mod control;
+mod doubts;
 mod judged;
 mod work;
 
@@ -73,7 +75,7 @@ pub fn assurance_of(
         for (condition, statements) in [
             (Condition::Work, work::statements(&findings, &scenario.runs)),
             (Condition::Judged, judged::statements(&findings, scenario.runs.seeds, is_verbose)),
-            (Condition::Control, Vec::from_iter(findings.control.as_ref().map(control::statement))),
+            (Condition::Control, Vec::from_iter(control::statement(&findings))),
         ] {
             for (standing, text) in statements {
                 assurance.add(condition, standing, format!("{prefix}{text}"));

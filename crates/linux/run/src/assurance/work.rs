@@ -4,6 +4,7 @@ use quorate_base::counts::{count, plural};
 use quorate_engine::campaign::{ANSWERED, Standing, Tally};
 
 use super::Statement;
+use super::doubts::doubt;
 use crate::findings::{ClusterFindings, ComparedWrites, WorkloadCalls};
 
 const WITHOUT_SERVER: &str = "the node's command ends without serving, so it met no faults, and \
@@ -21,7 +22,7 @@ pub(super) fn statements(findings: &ClusterFindings, runs: &Tally) -> Vec<Statem
     if findings.runs_without_server > 0 {
         statements.push((Standing::Caveat, WITHOUT_SERVER.to_owned()));
     } else if findings.has_planned_faults && !findings.has_injected_faults {
-        statements.push((Standing::Caveat, WITHOUT_FAULTS.to_owned()));
+        statements.push(doubt(WITHOUT_FAULTS, "no-faults", findings));
     }
     statements
 }
@@ -65,9 +66,10 @@ fn of_workload(findings: &ClusterFindings, runs: &Tally) -> Option<Statement> {
             return Some((Standing::Missing, text));
         } else if calls.is_expected {
             // Other commands may have the system in them, but end-to-end tests have to call it.
-            let is_suite = findings.workload_command.is_some();
-            let standing = if is_suite { Standing::Missing } else { Standing::Caveat };
-            return Some((standing, WITHOUT_REQUESTS.to_owned()));
+            return Some(match findings.workload_command {
+                Some(_) => (Standing::Missing, WITHOUT_REQUESTS.to_owned()),
+                None => doubt(WITHOUT_REQUESTS, "no-requests", findings),
+            });
         }
     }
     let text = match runs.reached.get(ANSWERED) {

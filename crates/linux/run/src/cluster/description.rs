@@ -15,6 +15,7 @@ use super::disruptions::ActionSpec;
 use super::fault_tables::FaultTables;
 use super::node_specs::{Group, NodeOverride};
 use super::triggered_faults::TriggeredSpec;
+use crate::front_ends::caller::Today;
 use crate::plan::Strategy;
 
 /// A front end begins with the default, and sets what its user has said. It has to add at least one
@@ -73,10 +74,12 @@ pub struct Description {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ControlSetting {
-    /// The summary has a warning, and the exit code stays.
+    /// The campaign is undecided, and exits with 3. A check that could not be tried gets a warning.
     #[default]
+    Auto,
+    /// The summary has a warning, and the exit code stays.
     Warn,
-    /// The campaign is undecided, and exits with 3.
+    /// The campaign is undecided, also if the check could not be tried.
     Error,
     /// There is no such run.
     Skip,
@@ -93,8 +96,9 @@ pub struct MachinesSpec {
     pub hooks: bool,
     pub coverage: bool,
     pub user: User,
-    /// The clocks start at the beginning of this year.
-    pub year: u32,
+    /// The clocks start at the beginning of this year, or else late on the day `today`.
+    pub year: Option<u32>,
+    pub today: Today,
     /// The variables of all nodes, to which each group adds its own. The clients do not have them.
     pub environment: BTreeMap<String, String>,
 }
@@ -156,7 +160,8 @@ impl Default for MachinesSpec {
             hooks: false,
             coverage: true,
             user: User::default(),
-            year: 2030,
+            year: None,
+            today: Today::on_host(),
             environment: BTreeMap::new(),
         }
     }

@@ -10,8 +10,10 @@ use quorate_linux::conditions::Conditions;
 use quorate_linux::host_check::new_plans_hide_host;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 use quorate_linux::processor_features::ProcessorFeatures;
+use time::Date;
 
 use super::Cluster;
+use super::MachinesSpec;
 use super::clients::{ClientKind, ClientsSpec, HistorySpec};
 use super::description::Description;
 use super::disruptions::StepSpec;
@@ -127,7 +129,7 @@ impl Cluster {
                 has_host_on_disk: false,
                 adapts_java: false,
                 missing_features: ProcessorFeatures::missing_on_host(),
-                start_date: start_of_year(description.machines.year),
+                start_date: start_date(&description.machines),
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,
                 recovery_timeout: description.recovery_timeout,
@@ -171,12 +173,11 @@ fn drift_by_slowing(world: &mut WorldPlan) {
     }
 }
 
-/// The seconds from 1970 to the beginning of a year.
-fn start_of_year(year: u32) -> u64 {
-    let is_leap = |year: &u32| {
-        year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
-    };
-    (u64::from(year - 1970) * 365 + (1970..year).filter(is_leap).count() as u64) * 24 * 3600
+/// In seconds since 1970.
+fn start_date(machines: &MachinesSpec) -> u64 {
+    let new_year = |year| Date::from_ordinal_date(year as i32, 1).expect("the year was checked");
+    let start = machines.year.map(|year| new_year(year).midnight().as_utc());
+    start.unwrap_or(machines.today.plain_start()).unix_timestamp() as u64
 }
 
 fn scheduling(description: &Description, stream: &mut Stream) -> Scheduling {

@@ -49,6 +49,7 @@ pub(crate) use self::node_specs::{
 pub use self::planner::{Exploration, Planner};
 pub(crate) use self::triggered_faults::TriggeredSpec;
 pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};
+use crate::front_ends::caller::Today;
 use crate::plan::Project;
 use crate::plan::project_folder::resolved_above;
 use crate::workloads::maelstrom::FiguresLog;
@@ -124,6 +125,11 @@ impl Cluster {
         // A resumed campaign compares this source to detect a changed cluster.
         self.text += &format!("\n# {name} = {value:?}");
         true
+    }
+
+    /// Lets the clocks start on another day than the real one, unless the file has a `year`.
+    pub fn set_today(&mut self, today: Today) {
+        self.description.machines.today = today;
     }
 
     /// Sets the failures of a name aside, as an entry of `known_failures` in the file does. Runs

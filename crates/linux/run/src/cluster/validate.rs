@@ -100,7 +100,7 @@ impl Description {
             )?;
         }
         require(
-            (1971..=2200).contains(&self.machines.year),
+            self.machines.year.is_none_or(|year| (1971..=2200).contains(&year)),
             "year",
             "the year is out of range",
             "give one from 1971 to 2200",

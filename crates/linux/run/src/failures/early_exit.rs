@@ -31,6 +31,8 @@ pub enum EarlyExit {
     ServiceEnded(Symptom),
     /// A program in Rust has panicked, and its end has not failed the run.
     Panicked(Symptom),
+    /// The processor has ended a process of a node, and the rest of its command has gone on.
+    ChildCrashed(Symptom),
     UpgradeBreaksRequest(Symptom),
     NotReady(Symptom),
     NoRecovery(Symptom),
@@ -48,6 +50,8 @@ pub enum EarlyExit {
     TestHangs(Symptom),
     /// The command of a test has failed, and has named no test.
     ProgramFailed(Symptom),
+    /// Something has gone wrong without failing a test, and other runs lack it.
+    StrayError(Symptom),
     DataLost(Symptom),
     WorkNotDone(Symptom),
     /// The `--check` of `quorate crash`.
@@ -138,6 +142,15 @@ impl EarlyExit {
             EarlyExit::Panicked(symptom) => {
                 (FailureKind::Panic, "Panicked", "no thread and no task panics", symptom)
             }
+            EarlyExit::ChildCrashed(symptom) => {
+                (FailureKind::Panic, "ChildCrashed", "no process of a node crashes", symptom)
+            }
+            EarlyExit::StrayError(symptom) => (
+                FailureKind::Invariant,
+                "StrayError",
+                "an error that fails no test is one that each run has",
+                symptom,
+            ),
             EarlyExit::UpgradeBreaksRequest(symptom) => (
                 FailureKind::Invariant,
                 "UpgradeBreaksRequest",

@@ -20,6 +20,13 @@ pub struct TestControl {
     /// Whether it is otherwise at the first reading of a clock, unless threads start earlier.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_reading: bool,
+    /// The same for the first reading from this step on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub awaits_reading_from: Option<u64>,
+    /// The errors that fail no test and that each run has, by their keys. Any other fails a run.
+    /// Without this set none does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub usual_errors: Option<BTreeSet<String>>,
     pub order: TestOrder,
     /// What a reset gives it. In a shrunk plan that is no longer the whole suite.
     pub plain_order: TestOrder,
@@ -95,6 +102,7 @@ impl TestControl {
     /// Adapters learn the order only at time zero, so plans that differ in it share their start.
     pub(super) fn keep_only_start(&mut self) {
         self.plain_order = TestOrder::default();
+        self.usual_errors = None;
         if self.harness.is_none() {
             self.order = TestOrder::default();
         }

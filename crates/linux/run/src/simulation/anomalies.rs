@@ -1,19 +1,51 @@
-//! Gathers the [`Anomalies`] of a run.
+//! Gathers the [`Anomalies`] of a run, and judges the crashes that a node has outlived.
 
 use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV};
 use quorate_linux::kernel::ProcessEnd;
 
-use super::context::Context;
+use super::context::{Context, RunResult};
+use super::nodes::failed_processes::{entities_of_end, may_stay_down};
 use crate::Anomalies;
-use crate::failures::early_exit::quote;
+use crate::failures::early_exit::{EarlyExit, Symptom, quote};
 
 /// A program gets these for its own mistakes, and the others from somebody else.
 const FATAL_SIGNALS: [i32; 5] = [SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT];
 
+/// A crash on a node becomes a failure, unless an error of its disk explains it. Any other is only
+/// noted.
 pub(super) fn note_process_end(cx: &mut Context<'_>, end: &ProcessEnd) {
-    if end.status.signal().is_some_and(|signal| FATAL_SIGNALS.contains(&signal)) {
-        cx.checks.crashes.insert(quote(&format!("`{}` ({})", end.program.name, end.status)));
+    let ProcessEnd { job, program, status, .. } = end;
+    if !status.signal().is_some_and(|signal| FATAL_SIGNALS.contains(&signal)) {
+        return;
     }
+    let is_excused =
+        |node| cx.kernel.storage.disk(node).excuses_end(cx.now()) || may_stay_down(cx, node);
+    let node = cx.jobs.program_of(*job).map(|(node, _)| node);
+    match node.filter(|node| cx.rules.judges_errors && !is_excused(*node)) {
+        Some(node) => {
+            let name = cx.plan.within_group(node, &program.name.replace(char::is_numeric, ""));
+            let output = &cx.jobs.get(*job).expect("the job goes on").last_lines;
+            let machine = cx.plan.name_of(node);
+            let ended =
+                format!("the process `{}` of {machine} has crashed with {status}", program.name);
+            let text = format!(
+                "{}
+  That was at {}.",
+                output.explain(&ended),
+                cx.now()
+            );
+            let mut symptom = Symptom::of_exit(text, &name, status.signal(), output).on([node]);
+            symptom.about.extend(entities_of_end(program));
+            cx.checks.crashes_on_nodes.entry(name).or_insert(symptom);
+        }
+        None => _ = cx.checks.crashes.insert(quote(&format!("`{}` ({status})", program.name))),
+    }
+}
+
+/// Comes when a run is over, since the end of a server has a failure of its own.
+pub(super) fn judge_crashes(cx: &mut Context<'_>) -> RunResult {
+    let mut crashes = std::mem::take(&mut cx.checks.crashes_on_nodes).into_values();
+    crashes.try_for_each(|symptom| cx.fail_unless_known(EarlyExit::ChildCrashed(symptom)))
 }
 
 impl Context<'_> {

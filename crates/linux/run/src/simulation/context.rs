@@ -17,7 +17,7 @@ use super::jobs::Jobs;
 use super::pending_errors::PendingErrors;
 use super::rules::Rules;
 use super::versions::Versions;
-use crate::failures::early_exit::EarlyExit;
+use crate::failures::early_exit::{EarlyExit, Symptom};
 use crate::findings::ClusterFindings;
 use crate::plan::containers::ContainerPlan;
 use crate::plan::{Machine, NodePlan, Plan};
@@ -54,6 +54,8 @@ pub struct Checks {
     pub(super) uncaught: PendingErrors,
     /// The programs that have crashed while their command went on.
     pub(super) crashes: BTreeSet<String>,
+    /// The first crash of each program that will fail the run.
+    pub(super) crashes_on_nodes: BTreeMap<String, Symptom>,
     /// The nodes that only put load on the others, and the disks of those others. Both are known once
     /// all are ready.
     pub(super) loads: Vec<NodeId>,
@@ -85,6 +87,7 @@ impl Checks {
             findings: ClusterFindings::default(),
             uncaught: PendingErrors::default(),
             crashes: BTreeSet::new(),
+            crashes_on_nodes: BTreeMap::new(),
             loads: Vec::new(),
             disks_at_start: None,
             has_checked: plan.criteria.fails_on.is_some(),

@@ -231,10 +231,12 @@ impl Dispatcher<'_> {
             return ended;
         }
         let ended = ended.and_then(|()| uncaught_errors::judge_all(&mut self.cx));
+        let ended = ended.and_then(|()| super::anomalies::judge_crashes(&mut self.cx));
         let Dispatcher { cx, parts, .. } = self;
         parts.replies.add_to_findings(cx, &parts.nodes);
         written_data::add_to_findings(cx);
         cx.checks.findings.anomalies = cx.anomalies();
+        cx.checks.findings.known_failures.extend(cx.plan.criteria.known_failures.iter().cloned());
         cx.checks.findings.has_judged_errors = true;
         cx.checks.findings.has_planned_faults = !cx.plan.world.faults.is_empty();
         cx.checks.findings.has_injected_faults = has_injected_faults(cx);

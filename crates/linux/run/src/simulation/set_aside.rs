@@ -32,6 +32,11 @@ impl Context<'_> {
         names.filter(|name| self.checks.marks[&MarkKind::KnownFailure.key_of(name)] > 0).count()
     }
 
+    /// Counts a failure that the front end itself sets aside.
+    pub fn count_known_failure(&mut self, name: &str) {
+        self.checks.marks.insert(MarkKind::KnownFailure.key_of(name), 1);
+    }
+
     /// Ends the run, unless the failure is a known one.
     pub fn fail_unless_known(&mut self, exit: EarlyExit) -> RunResult {
         let Ok(Some(failure)) = exit.clone().into_failure() else { return Err(exit) };

@@ -6,7 +6,7 @@
 
 use std::sync::LazyLock;
 
-use quorate_engine::campaign::{Case, MarkKind, Source};
+use quorate_engine::campaign::{Case, Source};
 use quorate_engine::trace::{Entity, Kind};
 use quorate_frames::{python, rust};
 use quorate_linux::kernel::{JobId, OutputStream};
@@ -164,8 +164,7 @@ fn count(cx: &mut Context<'_>, error: &Uncaught) {
     let text = headline::of_line(&error.text);
     let known = &cx.plan.criteria.known_failures;
     if let Some(name) = known.iter().find(|name| matches_whole(name.trim(), &text)) {
-        cx.checks.marks.insert(MarkKind::KnownFailure.key_of(name), 1);
-        return;
+        return cx.count_known_failure(name);
     }
     let service = cx.plan.name_of_service(cx.service_of(error.node));
     let cause = if error.follows_disk_error { ", after a disk error" } else { "" };

@@ -21,8 +21,19 @@ use crate::test_plan::has_launcher;
 /// A bare interpreter starts in fewer steps, and one with a test framework in more.
 const COSTLY_START_STEPS: u64 = 1_500;
 /// How far ahead the test is tried, until it passes. These spans hold a leap day, each day of a
-/// year, a 31st, and a weekend. Whole weeks keep the day of the week.
-const PROBED_WEEKS: [i64; 4] = [209, 53, 10, 1];
+/// year, and a 31st. Whole weeks keep the day of the week.
+const PROBED_WEEKS: [i64; 3] = [209, 53, NEAR_WEEKS];
+/// A test that fails for good within this span is reported.
+const NEAR_WEEKS: i64 = 10;
+
+/// How far ahead a test still passes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Horizon {
+    /// Nothing that it needs expires before this day.
+    Passes(Date),
+    /// It fails on this day already, which is near.
+    Fails(Date),
+}
 
 #[derive(Debug)]
 pub(crate) struct FirstRun {
@@ -33,8 +44,12 @@ pub(crate) struct FirstRun {
     pub(crate) time_zero: WorldTime,
     /// When it has read the real-time clock.
     pub(crate) date_readings: Vec<WorldTime>,
+    /// Known failures do not count for this.
+    pub(crate) has_passed: bool,
     failures: BTreeSet<String>,
-    horizon: Mutex<Option<Date>>,
+    /// The keys of the errors that have failed no test.
+    pub(crate) stray_errors: BTreeSet<String>,
+    horizon: Mutex<Option<Horizon>>,
     /// That of the whole program, if this one has only a part. Its forks may have all tests, and
     /// keep its date.
     pub(super) whole: Option<Arc<FirstRun>>,
@@ -49,7 +64,14 @@ impl FirstRun {
             later_steps: run.outcome.events.saturating_sub(start_steps),
             time_zero: run.faults_began,
             date_readings: run.observations.times_of_date_readings().to_vec(),
+            has_passed: run.outcome.failure.is_none(),
             failures: failures_of(&run.outcome),
+            stray_errors: run
+                .outcome
+                .findings::<TestFindings>()
+                .stray_errors()
+                .into_keys()
+                .collect(),
             horizon: Mutex::default(),
             whole: None,
         }
@@ -69,10 +91,10 @@ impl FirstRun {
             && plan.world.nodes == self.plan.world.nodes
     }
 
-    /// The day before which nothing expires that the test needs. A certificate or a token may lie in
-    /// any file, or in the code. But once it has expired the test fails for good, so one run on a
-    /// later day tells. The first call makes those runs, while other callers wait.
-    pub(crate) fn horizon(&self) -> Date {
+    /// A certificate or a token may lie in any file, or in the code. But once it has expired the test
+    /// fails for good, so one run on a later day tells. The first call makes those runs, while other
+    /// callers wait.
+    pub(crate) fn horizon(&self) -> Horizon {
         if let Some(whole) = &self.whole {
             return whole.horizon();
         }
@@ -80,7 +102,10 @@ impl FirstRun {
         known.unwrap_or_else(|| {
             let plain = self.plan.start_time();
             let mut probes = PROBED_WEEKS.into_iter().map(|it| ordinary_day_after(plain, it));
-            let horizon = probes.find(|it| self.passes_at(*it)).unwrap_or(plain).date();
+            let horizon = match probes.find(|it| self.passes_at(*it)) {
+                Some(time) => Horizon::Passes(time.date()),
+                None => Horizon::Fails(ordinary_day_after(plain, NEAR_WEEKS).date()),
+            };
             // One that was cut short serves only a run that is cancelled too.
             *known = (!Cancellation::current().is_due()).then_some(horizon);
             horizon
@@ -92,7 +117,11 @@ impl FirstRun {
         let mut plan = self.plan.clone();
         plan.set_start_time(time);
         let outcome = Arc::new(plan).run(RunFor::Verdict);
-        outcome.is_ok_and(|it| failures_of(&it).is_subset(&self.failures))
+        outcome.is_ok_and(|it| {
+            let errors = it.findings::<TestFindings>().stray_errors();
+            failures_of(&it).is_subset(&self.failures)
+                && errors.keys().all(|key| self.stray_errors.contains(key))
+        })
     }
 }
 

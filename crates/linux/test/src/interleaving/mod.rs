@@ -60,7 +60,7 @@ mod single_stalls;
 mod strategies;
 mod switches;
 
-pub(crate) use self::first_run::FirstRun;
+pub(crate) use self::first_run::{FirstRun, Horizon};
 pub(crate) use self::margins::geometric_mean;
 pub(crate) use self::plans::{draw, fork, measure, measure_once, measure_part};
 pub(crate) use self::profile::{Profile, are_at_readings};

@@ -50,7 +50,8 @@ pub(super) fn find(profile: &Profile, run: &Run) -> Parts {
     let is_active = |period: &RangeInclusive<WorldTime>| {
         period.end().since(*period.start()) >= WAITING
             || count_within(&telling, period) > 0
-            || count_within(readings, period) > own_readings
+            // Fewer stand out too, where most tests read the clock through one helper.
+            || Some(period.end()) <= readings.last() && count_within(readings, period) != own_readings
     };
     let active = periods.iter().filter(|(_, period)| is_active(period));
     let active = Vec::from_iter(active.map(|(name, _)| name.clone()));

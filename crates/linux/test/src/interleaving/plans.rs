@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_linux::conditions::RandomSeeds;
+use quorate_linux::observations::Observation;
 use quorate_linux::places::{CLOCK_READING, LogRequest};
 use quorate_run_core::plan::test_control::{TestControl, TestOrder};
 use quorate_run_core::plan::{Branch, Plan};
@@ -24,14 +25,18 @@ const ENOUGH_ENTRIES: usize = 6_000;
 /// Of a short test's forks, one in this many keeps its parent's beginning. A whole run costs less
 /// than the checkpoint there.
 const LATE_FORK_ONE_IN: u64 = 4;
+/// These hold the beginning of a loop that polls, and little of an interpreter's imports.
+const STEPS_BEFORE_FIRST_WAIT: u64 = 32;
+/// Another start may be shorter, as it is without the adapters that the first one offers.
+const STEPS_PER_SLACK: u64 = 8;
 /// What is left for stalls if late readings have taken all of a narrow margin.
 const MIN_MARGIN: Nanos = Nanos::from_millis(1);
 
 /// The runs have fixed seeds. So the profile depends only on the plan, and not on a campaign's seeds
 /// or jobs, or on whether it was resumed. If the plan cannot be run, the campaign's runs will say why.
 pub(crate) fn measure(plan: &Plan) -> Profile {
-    let mut profile = Profile::default();
-    profile.test_control.clone_from(&plan.tests);
+    let test_control = TestControl { usual_errors: None, ..plan.tests.clone() };
+    let mut profile = Profile { test_control, ..Profile::default() };
     let mut start = draw(plan.clone(), &profile);
     let mut entries = 0;
     for seed in (0..MAX_PROFILE_RUNS).map(Seed) {
@@ -136,12 +141,19 @@ fn control_after(plan: &Plan, run: Option<&Run>) -> TestControl {
     let has_no_time_zero = run.outcome.inherited.events == 0 && !plan.tests.awaits_first_test;
     control.awaits_reading =
         (control.awaits_reading || has_no_time_zero) && !control.awaits_first_test;
+    // Whoever waits with a timeout has mostly just read the clock, and may be held back after that.
+    if run.observations.has(Observation::TimeoutAtZero) && !control.awaits_first_test {
+        let steps = run.outcome.inherited.events;
+        let step = steps.saturating_sub(STEPS_BEFORE_FIRST_WAIT + steps / STEPS_PER_SLACK);
+        control.awaits_reading_from.get_or_insert(step);
+    }
     control
 }
 
 fn begins_alike(one: &TestControl, other: &TestControl) -> bool {
     one.awaits_first_test == other.awaits_first_test
         && one.awaits_reading == other.awaits_reading
+        && one.awaits_reading_from == other.awaits_reading_from
         && one.harness == other.harness
 }
 

@@ -12,6 +12,7 @@ use super::quoting::shown;
 use crate::test_output;
 
 const JAVA_DEADLOCK: &str = "Found one Java-level deadlock:";
+const COMPUTES: &str = "\n  If a thread has that much to compute, raise --spin-limit.";
 /// With these the stacks fit a screen.
 const MAX_STACKS: usize = 6;
 const MAX_FRAMES: usize = 4;
@@ -54,10 +55,8 @@ pub(super) fn examine(
     let subject = shown(plan, test.as_ref().unwrap_or(&plan.origin.scenario));
     let lines =
         String::from_iter(describe(&stacks).iter().map(|it| format!("\n  {}", shown(plan, it))));
-    hang.message = format!("{subject} hangs: {}{lines}", hang.message);
-    if computes {
-        hang.message += "\n  If a thread has that much to compute, raise --spin-limit.";
-    }
+    let hint = if computes { COMPUTES } else { "" };
+    hang.message = format!("{subject} hangs: {}{hint}{lines}", hang.message);
     hang.set_case(test.clone().map_or(Case::Any, Case::Assertion));
     test
 }

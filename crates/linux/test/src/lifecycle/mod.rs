@@ -5,6 +5,7 @@ mod hang;
 mod periods;
 mod quoting;
 mod sightings;
+mod stray_errors;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -79,6 +80,7 @@ impl Lifecycle for TestRun {
             Concurrency::Process
         };
         cx.kernel.world.awaited_concurrency = Some(awaited);
+        cx.kernel.world.awaits_reading_from = cx.plan.tests.awaits_reading_from;
         cx.checks.has_checked = true;
         // The test may have to wait until its neighbour has ended, which can take as long again.
         let waiting = if self.test.neighbour.is_some() { self.test.timeout } else { Nanos::ZERO };
@@ -88,7 +90,9 @@ impl Lifecycle for TestRun {
 
     /// From here on timing matters, so stalls begin, and other runs branch off.
     fn handle_concurrency(&mut self, cx: &mut Context<'_>, timeline: &mut Timeline) {
-        let event = match (cx.plan.tests.awaits_first_test, cx.plan.tests.awaits_reading) {
+        let tests = &cx.plan.tests;
+        let awaits_reading = tests.awaits_reading || tests.awaits_reading_from.is_some();
+        let event = match (tests.awaits_first_test, awaits_reading) {
             (true, _) => "the first test begins",
             (false, true) => "the test begins to depend on timing",
             (false, false) => "the test becomes concurrent",

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use quorate_engine::campaign::Case;
+use quorate_engine::campaign::{Case, Outcome};
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
+use quorate_linux::observations::Observation;
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, quote};
 use quorate_run_core::failures::headline;
@@ -15,10 +16,10 @@ use quorate_run_core::simulation::{Context, Run, RunResult, simulate};
 
 use super::adapter_files::Reported;
 use super::quoting::shown;
-use super::sightings;
+use super::{sightings, stray_errors};
 use crate::findings::{ListedTest, Obstacle, TestFindings};
 use crate::test_output::{self, FailedTest, TestResults};
-use crate::test_plan::chosen_in;
+use crate::test_plan::{baseline_of, chosen_in};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
 const HIDDEN_BY_SUCCESS: &str =
@@ -33,6 +34,12 @@ pub(super) fn judge(
     status: ExitStatus,
     findings: &mut TestFindings,
 ) -> RunResult {
+    if !status.is_success()
+        && let Some(passed) = pass_with_real_ticks(cx)
+    {
+        *findings = passed.findings();
+        return Ok(());
+    }
     let lines = cx.jobs.kept_output.clone();
     let reported = Reported::read(cx.kernel);
     let mut results = test_output::read(&lines);
@@ -59,11 +66,12 @@ pub(super) fn judge(
     findings.anomalies = cx.anomalies();
     if status.is_success() {
         let failed = without_unchosen(cx.plan, results.failed, &reported, findings);
-        return judge_success(cx, &failed, retry, findings);
+        judge_success(cx, &failed, retry, findings)?;
+        return stray_errors::judge(cx, findings);
     } else if fails_after_tests(status, &results)
         && is_only_incomplete(&cx.plan.tests.order, &lines, || fails_when_whole(cx.plan))
     {
-        return Ok(());
+        return stray_errors::judge(cx, findings);
     }
     let plain_message = test_output::plain_message(&lines);
     if has_no_tests && test_output::has_failed_import(&lines) {
@@ -95,6 +103,22 @@ pub(super) fn judge(
     let has_reason =
         test_output::has_crash(&lines) || cx.jobs.ends_on_stderr && plain_message.len() == 1;
     Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
+}
+
+/// A test may compute for so long between two changes of a file that any real clock ticks. So after a
+/// long step, a failure counts only if it stays with a clock that ticks there too.
+fn pass_with_real_ticks(cx: &Context<'_>) -> Option<Outcome> {
+    let seen = &cx.kernel.world.observations;
+    let is_in_doubt = seen.has(Observation::LongStep) && seen.has(Observation::FileTimes);
+    if !is_in_doubt || cx.plan.conditions.ticks_in_long_steps {
+        return None;
+    }
+    let mut plan = cx.plan.clone();
+    plan.change_conditions(|it| it.ticks_in_long_steps = true);
+    let run = simulate(&Arc::new(plan), RunMode::FromStart { is_traced: false, until: None });
+    // A known failure would be lost with its count.
+    let is_clean = |it: &Outcome| it.findings::<TestFindings>().failed_tests.is_empty();
+    Some(run.ok()?.outcome).filter(|it| it.failure.is_none() && is_clean(it))
 }
 
 /// A list is incomplete if a file has failed in its import. Otherwise only the exit code of a harness
@@ -185,6 +209,10 @@ fn fail_each(
         findings.note_failure(Assertion::of_message(&test.name, &first_line(cx.plan, test)));
     }
     for (at, test) in failed.iter().enumerate() {
+        if baseline_of(cx.plan).is_some_and(|it| it.has(&test.name, &first_line(cx.plan, test))) {
+            cx.count_known_failure(&test.name);
+            continue;
+        }
         let mut symptom = of_test(cx.plan, test, &failed[at + 1..]);
         symptom.message += note;
         cx.fail_unless_known(EarlyExit::TestFailed(symptom))?;

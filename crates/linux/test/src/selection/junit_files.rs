@@ -18,11 +18,13 @@ const ROOT_ELEMENTS: [&str; 2] = ["testsuites", "testsuite"];
 /// The cases of this class in quorate's own files are no tests.
 const ASSURANCE_CLASS: &str = "assurance";
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ReportedCase {
     pub(super) classname: String,
     pub(super) name: String,
     pub(super) has_failed: bool,
+    /// The attributes and the contents of its failures.
+    pub(super) failure_text: String,
 }
 
 impl ReportedCase {
@@ -138,6 +140,14 @@ fn parse(text: &str) -> Result<Option<Vec<ReportedCase>>, String> {
                 let Some(name) = open.last() else { return Ok(Some(cases)) };
                 return Err(format!("it ends within <{name}>"));
             }
+            Ok(Event::Text(text)) => {
+                add_to_failure(&mut cases, &open, &text);
+                continue;
+            }
+            Ok(Event::CData(text)) => {
+                add_to_failure(&mut cases, &open, &text);
+                continue;
+            }
             Ok(_) => continue,
             Err(error) => {
                 let before = body.bytes().take(reader.error_position() as usize);
@@ -160,16 +170,27 @@ fn parse(text: &str) -> Result<Option<Vec<ReportedCase>>, String> {
             if let Some(last) = cases.last_mut().filter(is_retried) {
                 last.has_failed = true;
             } else {
-                cases.push(ReportedCase { classname, name, has_failed: false });
+                cases.push(ReportedCase { classname, name, ..ReportedCase::default() });
             }
         } else if name == "testsuite" {
             is_of_pytest = attribute(&element, "name") == "pytest";
         } else if open.last().is_some_and(|parent| parent == "testcase")
+            && FAILURE_ELEMENTS.contains(&name)
             && let Some(case) = cases.last_mut()
         {
-            case.has_failed |= FAILURE_ELEMENTS.contains(&name);
+            case.has_failed = true;
+            case.failure_text +=
+                &format!(" {} {}", attribute(&element, "type"), attribute(&element, "message"));
         }
         open.extend(has_content.then(|| name.to_owned()));
+    }
+}
+
+/// Keeps a text that stands within a failure, given the elements that are `open`.
+fn add_to_failure(cases: &mut [ReportedCase], open: &[String], text: &str) {
+    let is_within = open.iter().any(|name| FAILURE_ELEMENTS.contains(&name.as_str()));
+    if let Some(case) = cases.last_mut().filter(|_| is_within) {
+        case.failure_text.extend([" ", text]);
     }
 }
 

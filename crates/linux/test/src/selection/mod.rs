@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `listing` | asks a program for the names of its tests |
 //! | `junit_files`, `reported` | read the cases of JUnit's XML, and find their tests |
+//! | `baseline` | tells the failures of `--baseline` from new ones |
 //! | `changes` | asks git for the old and the new text of each changed file |
 //! | `source_lines`, `outline` | find the definitions in a text, and those that have changed |
 //! | `touched` | finds the tests of such a definition |
@@ -15,6 +16,7 @@
 //! failed hook or a failed import ends a run, whichever test it belongs to. If there is nothing to
 //! test, shards write no results, and a merge finds none.
 
+pub(crate) mod baseline;
 mod changes;
 mod junit_files;
 pub(crate) mod listing;
@@ -29,6 +31,7 @@ use std::path::PathBuf;
 use quorate_base::Error;
 use quorate_run_core::Cluster;
 
+use self::baseline::Baseline;
 use self::junit_files::ReportedCase;
 use self::listing::Listing;
 use self::touched::Touched;
@@ -43,6 +46,8 @@ pub struct Request {
     report: Vec<ReportedCase>,
     /// The cases that fail in the baseline.
     baseline: Vec<ReportedCase>,
+    /// What each program's own baseline begins as.
+    change: Baseline,
 }
 
 #[derive(Debug)]
@@ -80,7 +85,7 @@ type Matches = Vec<(usize, Likeness)>;
 
 impl Request {
     /// The tests that differ between the working tree and its merge base with the revision `base`.
-    /// Those that fail in the JUnit files of `baseline` are set aside.
+    /// The failures that the JUnit files of `baseline` have too are set aside.
     ///
     /// # Errors
     /// If git cannot tell, or if the baseline cannot be read.
@@ -89,7 +94,8 @@ impl Request {
         let changes = changes::since(base)?;
         let touched = touched::all_in(&changes.files).into_iter().map(Wanted::Touched);
         let wanted = touched.chain(changes.has_other_tests.then_some(Wanted::Unknown)).collect();
-        Ok(Request { wanted, report: Vec::new(), baseline })
+        let change = Baseline::of_change(&changes.files);
+        Ok(Request { wanted, report: Vec::new(), baseline, change })
     }
 
     /// The tests that have failed in these JUnit files, or in those of these folders.
@@ -106,7 +112,7 @@ impl Request {
                 "give the report of the run that has failed",
             ));
         }
-        Ok(Request { wanted, report, baseline: Vec::new() })
+        Ok(Request { wanted, report, baseline: Vec::new(), change: Baseline::default() })
     }
 
     /// Whether there is nothing to look for, so that no build is needed.
@@ -144,10 +150,13 @@ impl Request {
         let mut selection = Selection::default();
         let mut unlisted = Vec::new();
         for ((target, listing), chosen) in targets.iter_mut().zip(&listings).zip(chosen) {
+            target.baseline = self.change.clone();
             match listing {
                 Some(listing) if !chosen.is_empty() => self.focus(target, listing, &chosen),
                 None if missing.iter().any(|it| it.may_be_in(target)) => {
-                    target.excused = self.baseline.iter().map(reported::dotted_name).collect();
+                    for case in &self.baseline {
+                        target.baseline.add(reported::dotted_name(case), &case.failure_text);
+                    }
                     unlisted.push(target.clone());
                 }
                 _ => target.is_only_neighbour = true,
@@ -180,8 +189,9 @@ impl Request {
             let names = found.filter(|at| chosen.contains(at)).map(|at| &listing.tests[at].name);
             // The case of a subtest excuses no other subtest.
             let name = |unit: &String| if target.is_of_go() { &case.name } else { unit }.clone();
-            let excused = Vec::from_iter(names.map(name));
-            target.excused.extend(excused);
+            for name in Vec::from_iter(names.map(name)) {
+                target.baseline.add(name, &case.failure_text);
+            }
         }
         if target.only_test.is_none() && (target.harness.is_none() || fits_command(&target.chosen))
         {

@@ -102,7 +102,7 @@ mod tests {
         let listing = Listing::new(vec![ListedTest::named(name)], false);
         let is_match = |classname: &str, package: &str| {
             let classname = classname.to_owned();
-            let case = ReportedCase { classname, name: name.to_owned(), has_failed: true };
+            let case = ReportedCase { classname, name: name.to_owned(), ..ReportedCase::default() };
             let target = Target { package: Some(package.to_owned()), ..Target::default() };
             !surest_matches(&case, &target, &listing).is_empty()
         };

@@ -1,4 +1,5 @@
-//! The day on which a run begins, in UTC. It is never before today, nor after something has expired.
+//! The day on which a run begins, in UTC. It is never before today, nor after something has expired,
+//! unless that will happen within ten weeks.
 
 use std::ops::RangeInclusive;
 
@@ -9,6 +10,7 @@ use super::start_time::{self, DEPENDS_ON_EXACT_TIME, is_last_second_of_hour, nee
 use super::time_zone::{AUTUMN_CHANGE, SPRING_CHANGE, is_near_change};
 use super::{Draw, Variation, with_reset};
 use crate::experiments::Experiments;
+use crate::interleaving::Horizon;
 
 /// An explanation looks at this many days on each side, which spans the 28th to the 31st.
 const MAX_NEIGHBOURS: i64 = 4;
@@ -53,8 +55,11 @@ impl Variation for StartDate {
             Day::Next(is_edge) => Some(is_edge),
         };
         let plain = plan.start_time();
-        // In the east it is a day later.
-        let end = first.horizon() - Duration::DAY;
+        let end = match first.horizon() {
+            // In the east it is a day later.
+            Horizon::Passes(day) => day - Duration::DAY,
+            Horizon::Fails(day) => return plan.set_start_time(plain.replace_date(day)),
+        };
         let days = Vec::from_iter(days_after(plain.date()).take_while(|it| *it < end));
         if !days.is_empty() {
             let edge = edge.and_then(|is_edge| days.iter().find(|it| is_edge(**it)));
@@ -110,10 +115,10 @@ impl Search<'_> {
         let in_other_month = in_long_months.next()?;
         let days = if self.fails_on(in_other_week)? {
             let days = self.failing_days_around(in_other_week);
-            days.map_or_else(
-                || format!("{}, and still two weeks later", long_date(day)),
-                |days| span(&days, |it| format!("{}s", it.weekday())),
-            )
+            let Some(days) = days else {
+                return Some(format!("fails from {} on", long_date(self.first_failing_day(day)?)));
+            };
+            span(&days, |it| format!("{}s", it.weekday()))
         } else if self.fails_on(in_other_month)? {
             let days = self.failing_days_around(in_other_month)?;
             let months =
@@ -123,6 +128,16 @@ impl Search<'_> {
             span(&self.failing_days_around(day)?, long_date)
         };
         Some(format!("fails on {days}"))
+    }
+
+    /// Bisects the days from today, on which the test passes.
+    fn first_failing_day(&mut self, mut failing: Date) -> Option<Date> {
+        let mut passing = with_reset(&self.failing, &[&StartDate]).start_time().date();
+        while failing - passing > Duration::DAY {
+            let middle = passing + (failing - passing) / 2;
+            *(if self.fails_on(middle)? { &mut failing } else { &mut passing }) = middle;
+        }
+        Some(failing)
     }
 
     /// `None` if they reach too far.

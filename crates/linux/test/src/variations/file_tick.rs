@@ -2,7 +2,8 @@
 //!
 //! Two changes can thus get the same time, and a new file can look older than an earlier reading of
 //! the clock. Computing takes almost no simulated time, so a whole program could start and end
-//! within one tick. The kernel therefore also ticks as if each system call took 50 µs.
+//! within one tick. The kernel therefore also ticks as if each system call took 50 µs. One
+//! long computation has no calls, so `lifecycle/verdict.rs` confirms a failure that follows one.
 //!
 //! # Limits
 //!

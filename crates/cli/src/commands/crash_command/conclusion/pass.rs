@@ -3,14 +3,18 @@
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
+use quorate_base::advice::KnownFailure;
 use quorate_base::counts::{count, plural};
 use quorate_cli_core::campaign::grid::RunResult;
 use quorate_engine::campaign::Assurance;
 use quorate_engine::campaign::Condition::{Control, Judged, Work};
-use quorate_engine::campaign::Standing::{Caveat, Missing, Shown};
+use quorate_engine::campaign::Standing::{self, Caveat, Missing, Shown};
 use quorate_run_crash::{Demands, Noticed};
 
 use super::{Conclusion, add_other_faults, listed_files};
+
+/// The name that sets aside what a sweep could not judge. A colon and a file may follow.
+const UNJUDGED: &str = "unjudged";
 
 pub(super) fn assurance_of(conclusion: &Conclusion<'_>) -> Assurance {
     let mut assurance = Assurance::default();
@@ -46,7 +50,8 @@ fn add_work(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     } else if survey.changes_only_incidental_files && survey.control.is_none() {
         let text = "the command changes only files that are named like logs, caches or locks; \
                     if they hold data, give --read or --check";
-        assurance.add(Work, Caveat, text);
+        let (standing, text) = unjudged(text, None, conclusion);
+        assurance.add(Work, standing, text);
     }
 }
 
@@ -85,7 +90,16 @@ fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
                 judge(conclusion)
             ),
         };
-        assurance.add(Judged, Caveat, text);
+        let is_open = |file: &&String| !is_set_aside(&format!("{UNJUDGED}:{file}"), conclusion);
+        let (standing, text) = match findings.unjudged_files.keys().find(is_open) {
+            Some(file) => unjudged(
+                &text,
+                Some(file).filter(|_| findings.unjudged_files.len() == 1),
+                conclusion,
+            ),
+            None => (Caveat, text),
+        };
+        assurance.add(Judged, standing, text);
     }
     if let states @ 1.. = findings.refusing_second_runs {
         let text = format!(
@@ -116,6 +130,11 @@ fn add_unseen(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     let survey = conclusion.sweep.survey();
     if survey.reads_input && has_piped_input() {
         let text = "the command reads its standard input, and yours was dropped: use sh -c 'COMMAND < FILE'";
+        assurance.add(Judged, Missing, text);
+    }
+    if survey.needs_one_disk {
+        let text =
+            "the command fails where /tmp is on another disk, since it moves a file from there";
         assurance.add(Judged, Caveat, text);
     }
     if let Some(programs) = listed_files(&survey.killed_programs) {
@@ -165,6 +184,20 @@ fn add_control(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     } else {
         assurance.add(Control, Caveat, format!("{notices}, but not when they are empty"));
     }
+}
+
+/// What only the user can judge leaves the sweep undecided, until they set it aside.
+fn unjudged(text: &str, file: Option<&String>, conclusion: &Conclusion<'_>) -> (Standing, String) {
+    if is_set_aside(UNJUDGED, conclusion) {
+        return (Caveat, text.to_owned());
+    }
+    let name = file.map_or(UNJUDGED.to_owned(), |file| format!("{UNJUDGED}:{file}"));
+    let advice = KnownFailure { name, is_whole_kind: file.is_none() }.advice();
+    (Missing, advice.map_or_else(|| text.to_owned(), |advice| format!("{text}. {advice}")))
+}
+
+fn is_set_aside(name: &str, conclusion: &Conclusion<'_>) -> bool {
+    conclusion.sweep.cluster().description.known_failures.iter().any(|it| it == name)
 }
 
 fn judge(conclusion: &Conclusion<'_>) -> &'static str {

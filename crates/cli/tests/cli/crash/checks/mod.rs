@@ -7,7 +7,7 @@ use quorate_testing::{NotRun, need_programs, require};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::fixture::{ATOMIC, IN_PLACE, crash, crash_command, project, results};
+use super::fixture::{ATOMIC, IN_PLACE, UNJUDGED, crash, crash_command, project, results};
 use crate::common::{Workdir, finish};
 
 const PRELUDE: &str = "set -e; save() { cat > $1.tmp && sync $1.tmp && mv $1.tmp $1; }";
@@ -38,7 +38,7 @@ fn prepared(prepare: &str, script: &str) -> Result<Workdir, NotRun> {
 
 fn assert_verdict(name: &str, case: &Case, flags: &[&str]) -> Result<(), NotRun> {
     let folder = prepared(&case.prepare, &case.script)?;
-    let lines = crash(&folder, &[&["--format", "json"], flags].concat()).json_lines();
+    let lines = crash(&folder, &[&["--format", "json", UNJUDGED], flags].concat()).json_lines();
     let first = lines.first().unwrap_or_else(|| panic!("{name} cannot be swept"));
     match &case.harms {
         Some(file) => assert_eq!(first["report"]["files"][0]["path"], *file, "{name}: {first}"),
@@ -77,14 +77,14 @@ fn git_works_after_a_power_loss_only_if_it_syncs() {
     for (synced, exit_code) in [("none", 1), ("all", 0)] {
         let folder =
             require!(prepared(&prepare, &format!("{git} -c core.fsync={synced} commit -m2")));
-        results(&folder, &["--faults", "power-loss"], exit_code);
+        results(&folder, &["--faults", "power-loss", UNJUDGED], exit_code);
     }
 }
 
 #[test]
 fn the_summary_names_what_a_second_run_has_repaired_and_what_is_not_judged() {
     let folder = require!(project("echo new > data; date +%N > fresh"));
-    let summary = results(&folder, &["--faults", "kill"], 0).summary;
+    let summary = results(&folder, &["--faults", "kill"], 3).summary;
     assert_eq!(summary["repaired_files"], json!(["data"]));
     assert_eq!(summary["unjudged_files"], json!(["fresh"]));
 }
@@ -103,7 +103,7 @@ fn a_lock_that_expires_is_no_news_and_one_that_stays_is_named() {
 fn a_process_id_is_a_lock_under_any_name_and_a_journal_is_none() {
     for (contents, exit_code) in [("$$", 0), ("put a long record", 1)] {
         let script = format!("test ! -e busy; echo {contents} > busy; echo more >> data; rm busy");
-        let flags = ["--faults", "kill", "--interrupt-recovery", "--max-failures", "1"];
+        let flags = ["--faults", "kill", "--interrupt-recovery", "--max-failures", "1", UNJUDGED];
         results(&require!(prepared("", &script)), &flags, exit_code);
     }
 }
@@ -175,8 +175,11 @@ fn an_ignored_error_on_a_name_or_a_mode_counts_if_the_user_has_named_the_path() 
         assert!(run.stdout.contains(&format!("leaves {harm}, and the command exits")), "{run}");
         require!(sweep(&format!("{change} || {change}"))).expect_code(0);
     }
-    for sound in ["mkdir a || mkdir b", "touch t && rm t; true", ". ./save.sh"] {
-        require!(sweep(sound)).expect_code(0);
+    // What the user has not named, and what has a fallback, is only unjudged.
+    for (other, code) in
+        [("mkdir a || mkdir b", 3), ("touch t && rm t; true", 0), (". ./save.sh", 3)]
+    {
+        require!(sweep(other)).expect_code(code);
     }
 }
 
@@ -199,7 +202,7 @@ fn a_check_replaces_the_default() {
     let folder = require!(project("read -r old < spare; echo $old more > spare; echo new >> data"));
     folder.write("spare", "old\n");
     results(&folder, &["--faults", "kill"], 1);
-    let found = results(&folder, &["--faults", "kill", "--check", "test -s data"], 0);
+    let found = results(&folder, &["--faults", "kill", "--check", "test -s data"], 3);
     assert_eq!(found.summary["unjudged_files"], json!(["spare"]));
 }
 
@@ -213,7 +216,7 @@ fn a_check_is_told_the_fault_the_status_and_the_output() {
         esac"#;
     let folder = require!(project(script));
     folder.write("printed", "it's {a} $b\nhalf");
-    results(&folder, &["--check", check], 0);
+    results(&folder, &["--check", check, UNJUDGED], 0);
 }
 
 #[test]
@@ -236,7 +239,7 @@ fn a_promise_counts_even_without_a_newline() {
 fn a_file_named_like_a_cache_is_data_if_it_is_an_operand() {
     let folder = require!(project(r#"old=$(cat cache.txt); echo "$old more" > cache.txt"#));
     folder.write("cache.txt", "old");
-    folder.run("crash --faults kill -- sh save.sh --cache cache.txt").expect_code(0);
+    folder.run("crash --faults kill -- sh save.sh --cache cache.txt").expect_code(3);
     folder.run("crash --faults kill -- sh save.sh cache.txt").expect_code(1);
 }
 

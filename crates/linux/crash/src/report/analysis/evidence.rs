@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_engine::WorldTime;
 use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult, PointFault};
 
 use crate::check::{Observation, UndisturbedRun};
@@ -13,6 +14,9 @@ pub(crate) struct Evidence<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) fault: PointFault,
     pub(crate) variant: Option<Variant>,
+    pub(crate) has_temporary_disk: bool,
+    /// The lines that programs have printed, and their times.
+    pub(crate) output: (&'a [String], &'a [WorldTime]),
     /// The log until the last command that a fault has struck was over.
     pub(crate) operations: &'a [FileOperation],
     /// The command's reads after a failed sync, if a power loss follows that.

@@ -63,6 +63,7 @@ impl FailureReport {
             headline: headline(finding, files, evidence),
             fault: evidence.fault,
             variant: evidence.variant,
+            has_temporary_disk: evidence.has_temporary_disk,
             mistake: diagnosis.map(|it| it.mistake),
             program: diagnosis.and_then(Diagnosis::program).map(in_one_line),
             safe_sequence: steps.map(|step| (*step).to_owned()).collect(),

@@ -12,6 +12,8 @@ use crate::check::HarmedFile;
 
 /// An atomic save has five, and with eight a report still has about 40 lines.
 const MAX_ENTRIES: usize = 8;
+/// With a line that begins so, a command says what it does next.
+const STEP_PREFIX: &str = "quorate-step:";
 
 /// The operations on the files, or on any if there are none, that are nearest to the mistake and
 /// to the fault.
@@ -33,7 +35,20 @@ pub(super) fn of(
     let mut entries = Vec::from_iter(relevant.map(|it| entry(it, mistake == Some(it), evidence)));
     entries
         .dedup_by(|next, previous| merge_restart(previous, next) || merge_writes(previous, next));
-    nearest(entries)
+    let mut entries = nearest(entries);
+    add_steps(&mut entries, evidence);
+    entries
+}
+
+fn add_steps(entries: &mut [WindowEntry], evidence: &Evidence<'_>) {
+    let (lines, times) = evidence.output;
+    let mut printed = lines.iter().zip(times).peekable();
+    for entry in entries {
+        while let Some((line, _)) = printed.next_if(|(_, time)| time.as_nanos() <= entry.time_ns) {
+            let step = line.strip_prefix(STEP_PREFIX).map(|it| in_one_line(it.trim()));
+            entry.step = step.or(entry.step.take());
+        }
+    }
 }
 
 fn syncs_name_of(operation: &FileOperation, files: &[HarmedFile]) -> bool {
@@ -63,6 +78,7 @@ fn entry(operation: &FileOperation, is_mistake: bool, evidence: &Evidence<'_>) -
     };
     WindowEntry {
         number: operation.number + 1,
+        step: None,
         program: in_one_line(&operation.program),
         operation: operation.kind,
         path: evidence.shown(&operation.path),
@@ -133,6 +149,7 @@ mod tests {
     fn write_of_five_bytes(result: Effect, error: Option<&str>) -> WindowEntry {
         WindowEntry {
             number: 1,
+            step: None,
             program: "sh".to_owned(),
             operation: OperationKind::Write,
             path: "data".to_owned(),

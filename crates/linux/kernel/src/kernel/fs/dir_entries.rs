@@ -269,7 +269,7 @@ impl Storage {
             return check(may_replace || new.node.is_none(), Errno::EEXIST).and(Err(Errno::EBUSY));
         }
         let is_near = self.is_same_device(world, [old.directory, new.directory]);
-        check(is_near && old.is_in_mount_of(new), Errno::EXDEV)?;
+        check(is_near && old.is_in_mount_of(new, world), Errno::EXDEV)?;
         self.tree.check_writable(old)?;
         let inode = old.inode()?;
         new.check_name()?;

@@ -19,9 +19,7 @@ use crate::container::VolumeSource;
 use crate::host_files::{HostFiles, HostView, Mount};
 use crate::kernel::config::Config;
 use crate::kernel::credentials::{Credentials, NOBODY, ROOT};
-
-/// The temporary folders in which users keep projects and tools.
-const USERS_TEMPORARY_FOLDERS: [&str; 2] = ["/tmp", "/var/tmp"];
+use crate::temporary_disk::USERS_TEMPORARY_FOLDERS;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MountId {

@@ -9,6 +9,8 @@ use super::inode::InodeId;
 use super::mounts::MountId;
 use super::permissions::Actor;
 use crate::host_files::MAX_LINKS;
+use crate::kernel::world::World;
+use crate::temporary_disk;
 
 const MAX_NAME_BYTES: usize = 255;
 
@@ -131,8 +133,12 @@ impl Entry {
     }
 
     /// Names cannot move between two mounts of a container, even within one file system.
-    pub(crate) fn is_in_mount_of(&self, other: &Entry) -> bool {
+    pub(crate) fn is_in_mount_of(&self, other: &Entry, world: &World) -> bool {
+        let project = world.config.view.project.as_ref();
+        let project = project.filter(|_| world.config.conditions.has_temporary_disk);
         self.mount.and_then(MountId::volume) == other.mount.and_then(MountId::volume)
+            && !project
+                .is_some_and(|it| temporary_disk::parts([&self.path, &other.path], &it.shown))
     }
 
     pub(super) fn check_name(&self) -> Result<(), Errno> {

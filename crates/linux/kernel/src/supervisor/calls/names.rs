@@ -101,8 +101,8 @@ pub(super) fn link(call: &mut Call<'_>, old: At, new: At, flags: AtFlags) -> Ans
     };
     let new = new_entry(resolve_name(call, new)?)?;
     call.tree().check_writable(&new)?;
-    let (inode, _) = old.filter(|(_, old)| old.is_in_mount_of(&new)).ok_or(Errno::EXDEV)?;
     let (storage, world) = call.storage();
+    let (inode, _) = old.filter(|(_, old)| old.is_in_mount_of(&new, world)).ok_or(Errno::EXDEV)?;
     done(storage.link(world, inode, &new))
 }
 

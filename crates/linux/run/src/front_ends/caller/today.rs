@@ -38,7 +38,7 @@ pub fn first_day_with(time: Time, earliest: UtcDateTime) -> Date {
     earliest.date() + Duration::days((time < earliest.time()).into())
 }
 
-/// The day on which all runs of 0.5.0 began.
+/// For runs to which the real day means nothing.
 impl Default for Today {
     fn default() -> Today {
         Today(date!(2030 - 01 - 01))

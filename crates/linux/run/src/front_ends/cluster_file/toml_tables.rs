@@ -84,10 +84,8 @@ pub(crate) struct ClusterFile {
     /// Default: `"10s"`.
     #[serde(default, deserialize_with = "given")]
     pub(super) spin_limit: Option<Nanos>,
-    /// The simulated clocks start on 1 January of this year, from 1971 to 2200. Change it if your
-    /// certificates are not valid at that date.
-    ///
-    /// Default: `2030`.
+    /// The simulated clocks start on 1 January of this year, from 1971 to 2200. Without it they
+    /// start [today](../guides/flaky-causes.md#today), so that fresh certificates are valid.
     pub(super) year: Option<u32>,
     /// The simulated user who runs the commands. `"quorate"` is an ordinary user. Choose `"root"`
     /// for a program that insists on it; quorate itself needs no privileges for that.
@@ -116,7 +114,7 @@ pub(crate) struct ClusterFile {
     /// Once in a campaign, quorate tries that in an extra run. Set `"error"` if the checks are
     /// about durability, and `"skip"` if they are about something else.
     ///
-    /// Default: `"warn"`.
+    /// Default: `"auto"`.
     #[serde(default)]
     pub(super) control: ControlSetting,
     /// The names of [known failures](../guides/reading-a-failure.md#set-known-failures-aside),

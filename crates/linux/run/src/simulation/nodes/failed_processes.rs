@@ -274,11 +274,11 @@ impl Nodes {
 }
 
 /// By these the explanation of a failure finds the step in which the process has ended.
-fn entities_of_end(program: &Execution) -> Vec<Entity> {
+pub(in crate::simulation) fn entities_of_end(program: &Execution) -> Vec<Entity> {
     vec![Entity::topic("process-ends"), Entity::text(&program.name)]
 }
 
 /// Whether a node's disk is such that it may refuse to start.
-pub(super) fn may_stay_down(cx: &Context<'_>, node: NodeId) -> bool {
+pub(in crate::simulation) fn may_stay_down(cx: &Context<'_>, node: NodeId) -> bool {
     cx.kernel.storage.disk(node).has_lost_data && !cx.plan.machines.strict_disks
 }

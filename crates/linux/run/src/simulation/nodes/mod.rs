@@ -1,6 +1,6 @@
 //! The life of a node: it is prepared, starts, is kept down, and starts again.
 
-mod failed_processes;
+pub(super) mod failed_processes;
 mod killed_children;
 mod known_ends;
 mod loss_of_data;

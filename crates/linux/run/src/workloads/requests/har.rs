@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::document::{Fields, parse_sent};
 use super::http::{self, Answer, FORM, Url};
 use super::placeholders::{BRACE, escape, is_of_write};
-use super::session::values_of;
+use super::session::{is_against_forgery, values_of};
 use super::{Request, Requests, common_prefix};
 
 const PATHS_OF_LOGINS: [&str; 8] =
@@ -100,13 +100,16 @@ pub(crate) fn add_to(
     let entries =
         entries.filter_map(|(it, number)| exchange(it, format!("{name}, entry {number}")));
     let mut all = Vec::from_iter(entries.filter(|(request, _)| is_own(&Url::split(&request.url))));
+    let has_cookies = all.iter().any(|(_, it)| it.all_headers("set-cookie").next().is_some());
     let mut written = Vec::new();
     for position in 0..all.len() {
         let (mut request, answer) = all[position].clone();
         let is_get = request.method == "GET";
         let is_login = !is_get && is_login(&request, &all[position + 1..]);
         if is_login || is_get && written.is_empty() {
-            let is_needed = pass_on_secrets(&request, &answer, &mut all[position + 1..]);
+            let later = &mut all[position + 1..];
+            let is_needed = pass_on_secrets(&request, &answer, later)
+                || may_give_hidden_cookie(&request, later) && !has_cookies;
             // A user may have tried twice, but a page with a form has a new token each time.
             if is_login || is_needed {
                 requests.login.push(request.clone());
@@ -141,8 +144,8 @@ fn exchange(entry: Entry, place: String) -> Option<(Request, Answer)> {
     let (url, user) = Url::of_user(&url).ok()?;
     let pairs = |all: Vec<Pair>| Vec::from_iter(all.into_iter().map(|it| (it.name, it.value)));
     let content_type = response.content.mime_type.as_deref().unwrap_or("json");
-    let is_data =
-        response.status == 304 || TYPES_OF_DATA.iter().any(|it| content_type.contains(it));
+    let is_data = [204, 304].contains(&response.status)
+        || TYPES_OF_DATA.iter().any(|it| content_type.contains(it));
     if !(200..400).contains(&response.status)
         || ["OPTIONS", "HEAD"].contains(&method.as_str())
         || method == "GET" && !is_data
@@ -236,6 +239,15 @@ fn pass_on_secrets(source: &Request, answer: &Answer, later: &mut [(Request, Ans
     is_needed
 }
 
+/// Chrome leaves cookies out of a recording, but not a header that repeats one against forged
+/// requests. Any answer before the first such header may have set it.
+fn may_give_hidden_cookie(source: &Request, later: &[(Request, Answer)]) -> bool {
+    let has_token = |request: &Request| {
+        request.headers.iter().any(|(name, it)| is_against_forgery(name) && !it.starts_with('{'))
+    };
+    !has_token(source) && later.iter().any(|(request, _)| has_token(request))
+}
+
 /// Gives each free text of a write or an update a word of its own.
 fn with_unique_texts(mut request: Request) -> Request {
     fn mark(name: &str, value: &mut Value) {
@@ -322,6 +334,7 @@ fn name_write(request: &mut Request, written: &Written) -> bool {
 mod tests {
     use serde_json::json;
 
+    use super::super::session::Session;
     use super::*;
 
     #[test]
@@ -342,6 +355,28 @@ mod tests {
         let mut requests = Requests::default();
         add_to(&mut requests, &recording, "visit.har", &|_| true).unwrap();
         assert_eq!(requests.write[0].body.as_deref(), Some(r#"{"owner":"{UUID}"}"#));
+    }
+
+    #[test]
+    fn without_cookies_the_reads_before_a_token_against_forgery_belong_to_the_login() {
+        let token = json!([{ "name": "X-XSRF-TOKEN", "value": "7a1b2c3d4e5f6071" }]);
+        let entries = [("GET", "csrf-cookie", json!([]), 204), ("POST", "notes", token, 200)];
+        let entries = entries.map(|(method, path, headers, status)| {
+            let url = format!("http://notes/{path}");
+            let request = json!({ "method": method, "url": url, "headers": headers });
+            let content = json!({ "mimeType": "x-unknown" });
+            json!({ "request": request, "response": { "status": status, "content": content } })
+        });
+        let recording = json!({ "log": { "entries": entries } }).to_string();
+        let mut requests = Requests::default();
+        add_to(&mut requests, &recording, "visit.har", &|_| true).unwrap();
+        assert_eq!(requests.login[0].url, "http://notes/csrf-cookie");
+
+        let (url, mut session) = (Url::split(&requests.login[0].url), Session::default());
+        let headers = vec![("Set-Cookie".to_owned(), "XSRF-TOKEN=fresh%3D; Path=/".to_owned())];
+        session.take_cookies(&url, &Answer { status: 204, headers, body: String::new() });
+        let call = session.call(&requests.write[0], &|_| None).unwrap();
+        assert_eq!(http::header(&call.headers, "x-xsrf-token"), Some("fresh="));
     }
 
     #[test]

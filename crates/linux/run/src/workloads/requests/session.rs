@@ -110,7 +110,10 @@ impl Session {
             body: body.transpose()?,
         };
         for (name, value) in &request.headers {
-            call.headers.push((name.clone(), expand(value)?));
+            let expanded = expand(value)?;
+            let is_pasted = expanded == *value && is_against_forgery(name);
+            let fresh = self.token_against_forgery(&call.url).filter(|_| is_pasted);
+            call.headers.push((name.clone(), fresh.unwrap_or(expanded)));
         }
         if let Some(user) = &request.user {
             let encoded = BASE64_STANDARD.encode(expand(user)?);
@@ -120,6 +123,12 @@ impl Session {
         }
         self.add_cookies(&mut call);
         Ok(call)
+    }
+
+    /// A page repeats this cookie in a header. A pasted value of that is the one of an earlier visit.
+    fn token_against_forgery(&self, url: &Url) -> Option<String> {
+        let is_meant = |it: &&Cookie| it.host == url.host() && is_against_forgery(&it.name);
+        self.cookies.iter().find(is_meant).map(|it| http::decoded(&it.value))
     }
 
     /// A pasted token is that of an earlier login, so only its scheme stays.
@@ -149,6 +158,12 @@ impl Session {
         let all = Vec::from_iter(pasted.map(str::to_owned).chain(fresh));
         set_header(call, "Cookie", all.join("; "));
     }
+}
+
+/// Whether a header or a cookie has one of the names that Django, Laravel, Angular and axios use.
+pub(super) fn is_against_forgery(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    name.contains("csrf") || name.contains("xsrf")
 }
 
 fn set_header(call: &mut Call, name: &str, value: String) {

@@ -1,0 +1,43 @@
+//! Notices a step that computes for so long that Linux would tick the clock of its files meanwhile.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "real time changes only a run that confirms another one"
+)]
+
+use std::time::{Duration, Instant};
+
+use crate::conditions::Conditions;
+use crate::tracee::Tracee;
+
+/// That of a kernel with `CONFIG_HZ` at 100.
+const LONGEST_TICK: Duration = Duration::from_millis(10);
+
+/// The real time at the beginning of a step.
+pub(super) enum StepTimer {
+    /// It costs next to nothing, and errs only towards a long step.
+    Elapsed(Instant),
+    /// A busy host does not change it.
+    Processor(Duration),
+}
+
+impl StepTimer {
+    /// `None` if the times of files are exact.
+    pub(super) fn start(conditions: &Conditions, tracee: &Tracee) -> Option<StepTimer> {
+        conditions.file_tick?;
+        match conditions.ticks_in_long_steps {
+            true => tracee.time_used().map(StepTimer::Processor),
+            false => Some(StepTimer::Elapsed(Instant::now())),
+        }
+    }
+
+    pub(super) fn is_long(&self, tracee: &Tracee) -> bool {
+        let taken = match self {
+            StepTimer::Elapsed(start) => start.elapsed(),
+            StepTimer::Processor(start) => {
+                tracee.time_used().unwrap_or_default().saturating_sub(*start)
+            }
+        };
+        taken >= LONGEST_TICK
+    }
+}

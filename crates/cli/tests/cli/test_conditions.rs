@@ -78,7 +78,7 @@ fn the_weekend_is_named_even_if_today_is_a_saturday() {
 #[test]
 fn dates_vary_only_within_the_life_of_a_certificate() {
     let folder = require!(program());
-    assert_passes(&folder, "-- ./tests valid_for_a_day");
+    assert_passes(&folder, "--leave-out date -- ./tests valid_for_a_day");
     assert_cause(&folder, "end_of_month_with_certificate", "date", "the 29th to the 31st");
 }
 
@@ -231,7 +231,7 @@ fn an_expiry_is_reported_with_its_day_only_if_it_is_near() {
 
 #[test]
 fn the_clock_of_files_ticks_during_a_long_computation() {
-    let touch_twice = "touch a; $1; touch b; [ b -nt a ]";
+    let touch_twice = ": > a; $1; : > b; [ b -nt a ]";
     let long = "f() { i=0; while [ $i -lt 100000 ]; do i=$((i + 1)); done; }";
     let folder = require!(script(&format!("{long}; {touch_twice}")));
     assert_cause_of(&folder, "--runs 40 -- sh test.sh :", "file_tick", "ticks of");

@@ -17,6 +17,8 @@
 //! | `investigation`, [`repro`] | shrinking a failure, and its files |
 
 mod aborted_run;
+#[doc(hidden)]
+pub mod doubt;
 mod first_failure;
 mod investigation;
 mod jobs;

@@ -23,7 +23,7 @@ use std::path::{self, Path};
 use self::case::{Case, Restart};
 pub use self::engine::{Call, Engine};
 use self::models::{AsLog, AsMap, Log, LogEngine, Map, MapEngine};
-use self::roles::{CHECK_ROLE, Trial, UNDISTURBED_ROLE, WRITE_ROLE};
+use self::roles::{CHECK_CREATED_ROLE, CHECK_ROLE, Trial, UNDISTURBED_ROLE, WRITE_ROLE};
 use self::settings::Settings;
 pub use self::settings::{FileSystem, StorageFault};
 use crate::error::Result;
@@ -205,8 +205,9 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
         self
     }
 
-    /// Accepts any harm from a fault that comes before the first `open` has returned. Use it if your
-    /// users are expected to delete a store that was never finished.
+    /// Accepts any harm from a fault that comes before the first `open` has returned, and a store that
+    /// does not open after a fault in its first operation. Use it if your users are expected to delete
+    /// a store that was never finished.
     pub fn spare_creation(mut self) -> Self {
         self.settings.spares_creation = true;
         self
@@ -263,7 +264,8 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
         let unknown = || format!("a storage test has no role {words:?}");
         let [role, folder, case] = words else { return Err(unknown().into()) };
         let case = &Case::parse(case).ok_or_else(unknown)?;
-        if role != CHECK_ROLE && case.0.iter().any(|it| it.restart == Some(Restart::Kill)) {
+        let is_check = [CHECK_ROLE, CHECK_CREATED_ROLE].contains(&role.as_str());
+        if !is_check && case.0.iter().any(|it| it.restart == Some(Restart::Kill)) {
             kills::enter_process_of_engine()?;
         }
         let trial = Trial::<M, E> {
@@ -271,12 +273,12 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
             folder: &path::absolute(folder)?,
             case,
             steps: case.steps(),
-            spares_creation: self.settings.spares_creation,
+            spares_creation: role == CHECK_CREATED_ROLE,
             interrupts_recovery: self.settings.interrupts_recovery,
         };
         match role.as_str() {
             WRITE_ROLE => trial.write(),
-            CHECK_ROLE => trial.check(),
+            _ if is_check => trial.check(),
             UNDISTURBED_ROLE => trial.run_undisturbed(),
             _ => Err(unknown().into()),
         }

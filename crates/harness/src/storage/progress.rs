@@ -46,6 +46,11 @@ impl Progress {
         self.operations().count()
     }
 
+    /// Whether the first operation is over. Many engines leave the syncs of their creation to that.
+    pub(super) fn is_created(&self) -> bool {
+        self.operations().any(|it| !matches!(it, Event::Begun | Event::Pending | Event::Failed))
+    }
+
     /// The numbers, from 1, of the operations with this end.
     pub(super) fn numbers_of(&self, end: Event) -> impl Iterator<Item = usize> {
         self.operations().zip(1..).filter(move |(own, _)| *own == end).map(|(_, number)| number)

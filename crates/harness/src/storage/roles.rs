@@ -16,6 +16,8 @@ use crate::model::Model;
 
 pub(super) const WRITE_ROLE: &str = "write";
 pub(super) const CHECK_ROLE: &str = "check";
+/// The same, but it accepts any harm to a store that was never finished.
+pub(super) const CHECK_CREATED_ROLE: &str = "check-created";
 pub(super) const UNDISTURBED_ROLE: &str = "undisturbed";
 
 /// A recovered engine gets so many operations, and is then opened once more. A torn record at the end
@@ -116,12 +118,18 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
 
     /// There is no `progress` if the first `open` has not returned.
     fn recover(&self, progress: Option<&Progress>) -> Result {
-        let mut engine = match progress {
-            Some(_) => self.open_again("unexplained:does-not-open", "does not open again")?,
-            None => self.open_again(
+        let opened = match progress.is_some_and(Progress::is_created) {
+            true => self.open_again("unexplained:does-not-open", "does not open again"),
+            false => self.open_again(
                 "unexplained:unfinished-creation",
-                "does not open after a fault in its first `open`, which `spare_creation` allows",
-            )?,
+                "does not open after a fault in its creation, which `spare_creation` allows",
+            ),
+        };
+        let mut engine = match opened {
+            Err(_) if self.spares_creation && !progress.is_some_and(Progress::is_created) => {
+                return Ok(());
+            }
+            opened => opened?,
         };
         let progress = progress.cloned().unwrap_or_default();
         let when = format!("{}; opened again", describe(&progress));

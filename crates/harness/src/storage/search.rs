@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::case::Case;
-use super::roles::{CHECK_ROLE, WRITE_ROLE, is_empty};
+use super::roles::{CHECK_CREATED_ROLE, CHECK_ROLE, WRITE_ROLE, is_empty};
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
 use super::undisturbed::{self, Undisturbed};
@@ -34,8 +34,9 @@ struct Search<'a, M> {
     quorate: Program<'a>,
     settings: &'a Settings,
     options: &'a Options,
-    /// Whether a sweep has passed, with the points of the first `open`. They are the same in each case.
-    is_creation_swept: Cell<bool>,
+    /// Whether the sweeps include the store's creation. That is the same in each case. It comes last,
+    /// since many engines fail there, and that would hide the loss of acknowledged data.
+    sweeps_creation: Cell<bool>,
     model: PhantomData<M>,
 }
 
@@ -70,9 +71,9 @@ pub(super) fn run<M: Model>(
     }
     let files = &TestFiles::new(number, &options.variables)?;
     let quorate = Program::find(files, &vocabulary::STORAGE)?;
-    let is_creation_swept = Cell::new(settings.spares_creation);
+    let sweeps_creation = Cell::new(!settings.spares_creation);
     let search =
-        Search::<M> { files, quorate, settings, options, is_creation_swept, model: PhantomData };
+        Search::<M> { files, quorate, settings, options, sweeps_creation, model: PhantomData };
     files.saved_failures("txt").iter().try_for_each(|saved| search.try_saved(saved))?;
     search.try_new_cases()
 }
@@ -114,6 +115,7 @@ impl<M: Model> Search<'_, M> {
         let first_seed = self.options.first_seed()?;
         let wanted = self.options.count()?;
         self.try_without_faults(first_seed, wanted * UNDISTURBED_PER_CASE)?;
+        self.sweeps_creation.set(false);
         let mut evidence = Evidence::default();
         let mut tried = 0;
         let mut passed = 0;
@@ -131,7 +133,6 @@ impl<M: Model> Search<'_, M> {
                 Outcome::Passed(record) => {
                     evidence.add(&record);
                     passed += 1;
-                    self.is_creation_swept.set(true);
                 }
                 Outcome::Undecided => {}
                 Outcome::Failed(failure) => return Err(self.investigate(seed, case, failure)?),
@@ -149,9 +150,25 @@ impl<M: Model> Search<'_, M> {
             self.files
                 .warn(&format!("only {passed} of {tried} cases left data that a fault could take"));
         }
+        self.try_creation(first_seed, &mut evidence)?;
         evidence.conclude(self.files, &format!("{tried} cases"))?;
         let cases = plural(passed, "case");
         print_summary(&format!("passed: no failure in {cases}, starting at seed {first_seed}"));
+        Ok(())
+    }
+
+    fn try_creation(&self, seed: u64, evidence: &mut Evidence) -> Result<(), String> {
+        if self.settings.spares_creation {
+            return Ok(());
+        }
+        self.sweeps_creation.set(true);
+        let mut case = self.settings.generate_case(seed);
+        case.0.truncate(1);
+        match self.try_case(&case, &self.settings.faults)? {
+            Outcome::Passed(record) => evidence.add(&record),
+            Outcome::Undecided => {}
+            Outcome::Failed(failure) => return Err(self.investigate(seed, case, failure)?),
+        }
         Ok(())
     }
 
@@ -176,9 +193,14 @@ impl<M: Model> Search<'_, M> {
         };
         self.files.tell(&format!("the case of seed {seed} fails; shrinking its operations"));
         let begun = Instant::now();
+        let mut longest = Duration::ZERO;
         let case = shrink::<M>(found, begun_operations, &mut |case| {
-            let goes_on = begun.elapsed() < MAX_SHRINK_TIME && !matches!(failure, Failure::Hang(_));
+            // The report takes one more sweep.
+            let has_time = begun.elapsed() + longest * 2 < MAX_SHRINK_TIME;
+            let attempt = Instant::now();
+            let goes_on = has_time && !matches!(failure, Failure::Hang(_));
             let outcome = goes_on.then(|| self.try_case(case, &faults));
+            longest = longest.max(attempt.elapsed());
             let Some(Ok(Outcome::Failed(again))) = outcome else { return false };
             failure = again;
             true
@@ -266,13 +288,14 @@ impl<M: Model> Search<'_, M> {
         let _ = std::fs::remove_dir_all(self.files.root.join(&out));
         let script = self.files.role_script();
         let case = case.to_string();
-        let check = [&script, CHECK_ROLE, SIMULATED_FOLDER, &case].map(shell_word).join(" ");
+        let role = if self.sweeps_creation.get() { CHECK_ROLE } else { CHECK_CREATED_ROLE };
+        let check = [&script, role, SIMULATED_FOLDER, &case].map(shell_word).join(" ");
         let faults = Vec::from_iter(faults.iter().map(|fault| fault.name())).join(",");
         let flags = [self.settings.flags(), self.options.flags()].concat();
         let mut words = vec!["crash", "--faults", &faults, "--check", &check, "--out", &out];
         words.extend(flags.iter().map(String::as_str));
         // The writer prints nothing until the engine is open.
-        words.extend(self.is_creation_swept.get().then_some("--after-output"));
+        words.extend((!self.sweeps_creation.get()).then_some("--after-output"));
         words.extend(["--format", format, "--", &script, WRITE_ROLE, SIMULATED_FOLDER, &case]);
         self.quorate.run(words)
     }

@@ -144,6 +144,11 @@ impl ReplyCounts {
     }
 }
 
+/// A key of `replies` without its caller and its callee.
+pub(crate) fn request_in(key: &str) -> &str {
+    key.rsplit_once(" (").map_or(key, |(request, _)| request)
+}
+
 /// The sum saturates, since the numbers may come from a file.
 fn add(sum: &mut u64, number: u64) {
     *sum = sum.saturating_add(number);

@@ -251,12 +251,9 @@ impl TestPlanner {
         })
     }
 
-    /// `None` if no run has passed, since a failure may have ended each before its errors.
     fn usual_errors(&self, cluster: &Cluster, profile: &Profile) -> Option<BTreeSet<String>> {
-        let first = profile.first_run.as_ref().filter(|it| it.has_passed)?;
         let plans = (1..).map(|seed| self.independent_plan(cluster, Seed(seed), profile, profile));
-        let plans = plans.map(|plan| with_order(plan, self.plain_order()));
-        Some(usual_errors::among(first.stray_errors.clone(), plans))
+        usual_errors::find(profile, plans.map(|plan| with_order(plan, self.plain_order())))
     }
 
     /// `None` before the first run.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use quorate_run_core::plan::Plan;
 
 use crate::findings::TestFindings;
+use crate::interleaving::Profile;
 use crate::interleaving::reruns::run_quickly;
 
 /// An error of every other run gets through these once in 4,000 campaigns.
@@ -14,11 +15,13 @@ const MAX_RUNS: usize = 12;
 const MIN_RUNS: usize = 2;
 const MAX_STEPS: u64 = 30_000;
 
-/// Those of the errors `seen` in a first run that the runs of these plans have too.
-pub(crate) fn among(
-    mut seen: BTreeSet<String>,
+/// Those of a profile's first run that the runs of these plans have too. `None` if no run of the
+/// profile has passed, since a failure may have ended each before its errors.
+pub(crate) fn find(
+    profile: &Profile,
     plans: impl Iterator<Item = Plan>,
-) -> BTreeSet<String> {
+) -> Option<BTreeSet<String>> {
+    let mut seen = profile.first_run.as_ref().filter(|it| it.has_passed)?.stray_errors.clone();
     let mut plans = plans.take(MAX_RUNS).enumerate();
     let mut steps = 0;
     while !seen.is_empty()
@@ -33,5 +36,5 @@ pub(crate) fn among(
             seen.retain(|key| own.contains_key(key));
         }
     }
-    seen
+    Some(seen)
 }

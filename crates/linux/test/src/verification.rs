@@ -34,8 +34,8 @@ use super::test_plan::TestPlan;
 use super::variations::{random, test_order};
 use crate::findings::{Obstacle, TestFindings};
 use crate::planner::redrawn;
-use crate::reseeding;
 use crate::test_plan::{leaves_out, margin_of};
+use crate::{reseeding, usual_errors};
 
 /// A longer sleep can hide a failure with one of these causes.
 const CHOICES_OF_TIMING: [Choice; 4] =
@@ -103,6 +103,9 @@ impl Verification {
             rename(&mut base.tests, old, new);
         }
         let mut profile = interleaving::measure(&base);
+        let others = (1..).map_while(|seed| redrawn(&base, Seed(seed), &profile));
+        let others = others.map(|plan| Plan { tests: profile.test_control.clone(), ..plan });
+        profile.test_control.usual_errors = usual_errors::find(&profile, others);
         base.tests.clone_from(&profile.test_control);
         base.threads.computing.clone_from(&profile.computing_threads);
         let longest = stored.threads.stalls.iter().max_by_key(|it| it.lasts);

@@ -56,7 +56,7 @@ fn a_crash_that_an_early_check_provokes_is_reported_and_replays() {
 fn a_server_that_is_back_once_the_cluster_has_settled_raises_no_false_alarm() {
     let cluster = cluster(
         "length = '100ms'\nleave_out = ['stall']\ncheck = 'true'\n[faults]\n[nodes]\n\
-         command = '{quorate} @register none & sleep 1; kill -ABRT $!; wait; sleep 9; \
+         command = '{quorate} @register none & sleep 1; kill -USR1 $!; wait; sleep 9; \
          {quorate} @register none'",
     );
     let abridged = (2..12).find_map(|seed| cluster.schedule(Seed(seed)).abridged()).unwrap();
@@ -126,5 +126,5 @@ fn the_library_gives_the_assurance_of_a_pass() {
         assurance.standing()
     };
     assert_eq!(standing("test -s {data}/count"), Standing::Shown);
-    assert_eq!(standing("test -d {data}"), Standing::Caveat);
+    assert_eq!(standing("test -d {data}"), Standing::Missing);
 }

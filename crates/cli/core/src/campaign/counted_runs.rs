@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use quorate_base::advice::Setting;
 use quorate_base::counts::{count, plural};
 use quorate_base::user_text::printable;
-use quorate_engine::campaign::{MarkKind, Tally};
+use quorate_engine::campaign::{MarkKind, Tally, doubt};
 use serde_json::{Value, json};
 
 /// How many entries of a list a summary has without `--verbose`.
@@ -99,6 +99,7 @@ pub fn known_failure_lines(total: &Tally) -> Vec<String> {
 /// One warning about the known failures that have not occurred, and one about the SDKs' errors.
 pub fn mark_warnings(total: &Tally) -> Vec<String> {
     let missing = total.marks_of(MarkKind::KnownFailure).into_iter().filter(|(_, runs)| *runs == 0);
+    let missing = missing.filter(|(name, _)| !doubt::has_name(name));
     let missing = Vec::from_iter(missing.map(|(name, _)| format!("\"{}\"", printable(name))));
     let errors = total.marks_of(MarkKind::SdkError).into_iter();
     let errors =

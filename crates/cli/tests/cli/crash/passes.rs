@@ -164,7 +164,9 @@ fn a_save_by_way_of_the_temporary_folder_is_also_swept_with_that_on_another_disk
     let run = crash(&folder, &["--faults", "kill"]).expect_code(1);
     assert!(run.stdout.contains("In this run /tmp is on another disk"), "{run}");
 
-    let folder = require!(project(&format!("set -e; {save}; ln -f /tmp/new$$ new; mv new data")));
+    let folder = require!(project(&format!(
+        "set -e; {save}; ln -f /tmp/new$$ new; mv new data; rm /tmp/new$$"
+    )));
     let run = crash(&folder, &["--faults", "kill"]).expect_code(0);
     assert!(run.stdout.contains("the command fails where /tmp is on another disk"), "{run}");
 }

@@ -16,7 +16,8 @@ pub trait LogEngine {
     /// All records, the oldest first.
     fn read(&mut self) -> Result<Vec<Vec<u8>>>;
 
-    /// Begins a new file, or rewrites the old ones. No record may change.
+    /// Begins a new file, rewrites the old ones, or begins an append and takes it back. No record may
+    /// change.
     fn maintain(&mut self) -> Result {
         Ok(())
     }

@@ -113,7 +113,7 @@ impl<E: MapEngine> Engine<Map> for AsMap<E> {
             let mut key = key.escape_ascii().to_string();
             // A key that comes twice is a wrong state too.
             while map.0.contains_key(&key) {
-                key += " again";
+                key += " (twice in one scan)";
             }
             map.0.insert(key, Digest::of(&value));
         }

@@ -3,6 +3,7 @@
 use quorate_base::advice::Setting;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Standing;
+use quorate_engine::campaign::doubt::CONTROL;
 
 use super::{Statement, doubts};
 use crate::cluster::{Cluster, ControlSetting};
@@ -54,7 +55,7 @@ pub(super) fn statement(findings: &ClusterFindings) -> Option<Statement> {
         ControlResult::Inconclusive(reason) => {
             (doubt, format!("the check is untried on destroyed data: {reason}"))
         }
-        ControlResult::Missed if *is_required => doubts::doubt(MISSED, "control", findings),
+        ControlResult::Missed if *is_required => doubts::doubt(MISSED, CONTROL, findings),
         ControlResult::Missed => (doubt, MISSED.to_owned()),
     })
 }

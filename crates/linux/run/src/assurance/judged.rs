@@ -11,7 +11,7 @@ use quorate_engine::campaign::Standing;
 use super::doubts::{Doubt, doubts, list};
 use super::{Statement, listed};
 use crate::anomalies::NEVER_ACCEPTED;
-use crate::findings::{ClusterFindings, ReplyCounts};
+use crate::findings::{ClusterFindings, ReplyCounts, request_in};
 
 /// A request that is made only after a fault, such as a retry, may fail a few times by chance.
 const MIN_ERRORS_UNDER_FAULTS: u64 = 5;
@@ -103,9 +103,7 @@ fn entry(shape: &str, counts: &ReplyCounts, kind: Errors) -> Doubt {
     }
     let codes = errors.iter().map(|(code, times)| format!("{code} ×{}", count(*times)));
     let text = format!("{shape} got {}", Vec::from_iter(codes).join(", "));
-    // The caller and the callee follow the request.
-    let name = shape.rsplit_once(" (").map_or(shape, |(request, _)| request).to_owned();
-    Doubt { name, text, count: sum(&errors) }
+    Doubt { name: request_in(shape).to_owned(), text, count: sum(&errors) }
 }
 
 fn sum(errors: &BTreeMap<String, u64>) -> u64 {

@@ -1,6 +1,7 @@
 //! Whether the workload has reached the system, and the faults have struck it.
 
 use quorate_base::counts::{count, plural};
+use quorate_engine::campaign::doubt::{NO_FAULTS, NO_REQUESTS};
 use quorate_engine::campaign::{ANSWERED, Standing, Tally};
 
 use super::Statement;
@@ -22,7 +23,7 @@ pub(super) fn statements(findings: &ClusterFindings, runs: &Tally) -> Vec<Statem
     if findings.runs_without_server > 0 {
         statements.push((Standing::Caveat, WITHOUT_SERVER.to_owned()));
     } else if findings.has_planned_faults && !findings.has_injected_faults {
-        statements.push(doubt(WITHOUT_FAULTS, "no-faults", findings));
+        statements.push(doubt(WITHOUT_FAULTS, NO_FAULTS, findings));
     }
     statements
 }
@@ -68,7 +69,7 @@ fn of_workload(findings: &ClusterFindings, runs: &Tally) -> Option<Statement> {
             // Other commands may have the system in them, but end-to-end tests have to call it.
             return Some(match findings.workload_command {
                 Some(_) => (Standing::Missing, WITHOUT_REQUESTS.to_owned()),
-                None => doubt(WITHOUT_REQUESTS, "no-requests", findings),
+                None => doubt(WITHOUT_REQUESTS, NO_REQUESTS, findings),
             });
         }
     }

@@ -236,7 +236,7 @@ impl Dispatcher<'_> {
         parts.replies.add_to_findings(cx, &parts.nodes);
         written_data::add_to_findings(cx);
         cx.checks.findings.anomalies = cx.anomalies();
-        cx.checks.findings.known_failures.extend(cx.plan.criteria.known_failures.iter().cloned());
+        cx.count_known_doubts();
         cx.checks.findings.has_judged_errors = true;
         cx.checks.findings.has_planned_faults = !cx.plan.world.faults.is_empty();
         cx.checks.findings.has_injected_faults = has_injected_faults(cx);

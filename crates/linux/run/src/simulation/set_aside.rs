@@ -8,7 +8,8 @@ use super::agenda::Phase;
 use super::context::{Context, RunResult};
 use super::rules::Rules;
 use crate::failures::early_exit::EarlyExit;
-use crate::failures::known_failures::FailureNames;
+use crate::failures::known_failures::{FailureNames, matches_whole};
+use crate::findings::request_in;
 use crate::plan::Plan;
 use crate::workloads::maelstrom::Workload;
 
@@ -35,6 +36,21 @@ impl Context<'_> {
     /// Counts a failure that the front end itself sets aside.
     pub fn count_known_failure(&mut self, name: &str) {
         self.checks.marks.insert(MarkKind::KnownFailure.key_of(name), 1);
+    }
+
+    /// Counts the closed ports and the failed requests that the plan knows, at the end of a run.
+    pub(super) fn count_known_doubts(&mut self) {
+        let findings = &mut self.checks.findings;
+        findings.known_failures.extend(self.plan.criteria.known_failures.iter().cloned());
+        let failed = findings.replies.iter().filter(|(_, it)| it.successes == 0);
+        let requests = failed.map(|(shape, _)| request_in(shape));
+        let ports = findings.anomalies.closed_ports.keys().map(String::as_str);
+        let seen = Vec::from_iter(requests.chain(ports).map(str::to_owned));
+        for name in &self.plan.criteria.known_failures {
+            if seen.iter().any(|it| matches_whole(name.trim(), it)) {
+                self.count_known_failure(name);
+            }
+        }
     }
 
     /// Ends the run, unless the failure is a known one.

@@ -9,12 +9,10 @@ use quorate_cli_core::campaign::grid::RunResult;
 use quorate_engine::campaign::Assurance;
 use quorate_engine::campaign::Condition::{Control, Judged, Work};
 use quorate_engine::campaign::Standing::{self, Caveat, Missing, Shown};
+use quorate_engine::campaign::doubt::UNJUDGED;
 use quorate_run_crash::{Demands, Noticed};
 
 use super::{Conclusion, add_other_faults, listed_files};
-
-/// The name that sets aside what a sweep could not judge. A colon and a file may follow.
-const UNJUDGED: &str = "unjudged";
 
 pub(super) fn assurance_of(conclusion: &Conclusion<'_>) -> Assurance {
     let mut assurance = Assurance::default();

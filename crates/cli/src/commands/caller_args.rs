@@ -9,6 +9,7 @@ use quorate_base::user_text::shell_word;
 use quorate_base::{Error, secrets};
 use quorate_cli_core::campaign::{CampaignArgs, recorded_day};
 use quorate_cli_core::flag_value_parsers::{parse_bytes, parse_duration};
+use quorate_cli_core::output::Output;
 use quorate_engine::Nanos;
 use quorate_run_test::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
 
@@ -96,6 +97,12 @@ pub(super) fn chosen_day(
         (Some(today), _) | (None, Some(today)) => Ok(Some(today)),
         (None, None) => today_of_environment(),
     }
+}
+
+pub(super) fn announce_real_day(output: &Output) -> Today {
+    let today = Today::on_host();
+    output.message(format_args!("to repeat these runs on another day, add --today {today}"));
+    today
 }
 
 pub(super) fn today_of_environment() -> Result<Option<Today>, Error> {

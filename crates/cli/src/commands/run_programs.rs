@@ -19,7 +19,7 @@ use quorate_engine::campaign::{Record, Report};
 use quorate_run_core::{Cluster, ClusterFindings, LiveStatus, assurance_of};
 use quorate_run_test::Today;
 
-use super::caller_args::chosen_day;
+use super::caller_args::{announce_real_day, chosen_day};
 use super::cluster_args::{ClusterArgs, ImageArgs, cluster_names};
 use super::coverage_args::CoverageArgs;
 
@@ -85,7 +85,7 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
 fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let RunArgs { campaign, coverage: CoverageArgs { lcov, pool }, .. } = args;
     let names = cluster_names(args.clusters.iter().chain(&args.file).cloned());
-    let today = chosen_day(args.cluster.today, campaign)?.unwrap_or_else(Today::on_host);
+    let today = chosen_day(args.cluster.today, campaign)?;
     let read = |name: &str, resumed: Option<&Record>| {
         args.cluster.resuming(resumed).read(name.as_ref(), &args.images, output)
     };
@@ -95,6 +95,9 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     if !clusters.is_empty() {
         args.cluster.check_placeholders(&clusters, &names.join(", "))?;
     }
+    let is_dated = clusters.iter().any(|it| it.description.machines.year.is_none());
+    let today = today
+        .unwrap_or_else(|| if is_dated { announce_real_day(output) } else { Today::on_host() });
     let found = RefCell::new(Vec::new());
     let find = |file: &str, out: &Path, resumed: Option<&Record>| {
         // Reading a file again would build its images again.

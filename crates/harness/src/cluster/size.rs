@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 /// A number of nodes, such as `3`, or a range of them, such as `3..=7`.
 ///
-/// Each size in a range gets the same share of the runs. Some bugs of a quorum need an even number of
+/// The sizes of a range share the runs, and several ranges advance together. Some bugs of a quorum need an even number of
 /// nodes, or more than five.
 pub trait Size {
     /// The sizes to try.

@@ -157,7 +157,13 @@ impl TestFindings {
 
     pub(crate) fn note_uncaught(&mut self, message: String) {
         let key = match Assertion::of_message("", &message).place {
-            Some((file, line)) => format!("{file}:{line}"),
+            Some((file, line)) => {
+                // One line may raise several types, and only one of them on purpose.
+                let is_name =
+                    |it: &&str| it.chars().all(|it| it.is_alphabetic() || "._".contains(it));
+                let kind = message.split(": ").nth(1).filter(is_name).unwrap_or_default();
+                format!("{file}:{line} {kind}")
+            }
             None => message.replace(char::is_numeric, ""),
         };
         self.uncaught.entry(key).or_insert(Sighting { runs: 1, message });

@@ -12,7 +12,7 @@
 //! the fix is known only for a failure that was shrunk and has a cause. A deleted test goes
 //! unnoticed in a program that names no tests.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use quorate_base::Error;
@@ -34,8 +34,8 @@ use super::test_plan::TestPlan;
 use super::variations::{random, test_order};
 use crate::findings::{Obstacle, TestFindings};
 use crate::planner::redrawn;
+use crate::reseeding;
 use crate::test_plan::{leaves_out, margin_of};
-use crate::{reseeding, usual_errors};
 
 /// A longer sleep can hide a failure with one of these causes.
 const CHOICES_OF_TIMING: [Choice; 4] =
@@ -103,9 +103,7 @@ impl Verification {
             rename(&mut base.tests, old, new);
         }
         let mut profile = interleaving::measure(&base);
-        let others = (1..).map_while(|seed| redrawn(&base, Seed(seed), &profile));
-        let others = others.map(|plan| Plan { tests: profile.test_control.clone(), ..plan });
-        profile.test_control.usual_errors = usual_errors::find(&profile, others);
+        profile.test_control.usual_errors = usual_errors(stored, programs);
         base.tests.clone_from(&profile.test_control);
         base.threads.computing.clone_from(&profile.computing_threads);
         let longest = stored.threads.stalls.iter().max_by_key(|it| it.lasts);
@@ -176,7 +174,9 @@ impl Verification {
         if !self.has_passed(&outcome) {
             return Ok(Observed::NotRun);
         }
-        self.findings.merge(outcome.findings());
+        // These runs may lack the tests that have the usual errors.
+        self.findings
+            .merge(TestFindings { unsteady_errors: BTreeSet::new(), ..outcome.findings() });
         Ok(Observed::Passed)
     }
 
@@ -281,11 +281,25 @@ fn is_subtest(test: &str, parent: &str) -> bool {
     !test.contains(' ') && test.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/'))
 }
 
+/// An edit may have moved the stored ones to other lines. The stored choices cannot tell the new
+/// ones, since they may cause an error in each run.
+fn usual_errors(stored: &Plan, programs: &[Cluster]) -> Option<BTreeSet<String>> {
+    if stored.tests.usual_errors.as_ref()?.is_empty() {
+        return Some(BTreeSet::new());
+    }
+    let program = program_of(stored, programs)?;
+    TestPlanner::of(program)?.profile(program).test_control.usual_errors.clone()
+}
+
+fn program_of<'a>(stored: &Plan, programs: &'a [Cluster]) -> Option<&'a Cluster> {
+    match programs {
+        [only] => Some(only),
+        all => all.iter().find(|it| it.name == stored.origin.scenario),
+    }
+}
+
 pub(super) fn with_new_build(stored: &Plan, programs: &[Cluster]) -> Option<Plan> {
-    let program = match programs {
-        [only] => only,
-        all => all.iter().find(|it| it.name == stored.origin.scenario)?,
-    };
+    let program = program_of(stored, programs)?;
     let planner = TestPlanner::of(program)?;
     let new = planner.plain_plan(program, stored.origin.seed);
     let command = new.nodes[0].command.clone()?;

@@ -11,7 +11,7 @@ use quorate_cli_core::output::Output;
 use quorate_run_core::Choice;
 use quorate_run_test::Today;
 
-use crate::commands::caller_args::chosen_day;
+use crate::commands::caller_args::{announce_real_day, chosen_day};
 
 const HEADING: &str = "What varies";
 
@@ -41,12 +41,6 @@ impl ChoiceArgs {
     pub(super) fn repeated(&self) -> String {
         self.leave_out.iter().map(|it| format!(" --leave-out {it}")).collect()
     }
-}
-
-fn announce_real_day(output: &Output) -> Today {
-    let today = Today::on_host();
-    output.message(format_args!("to repeat these runs on another day, add --today {today}"));
-    today
 }
 
 fn choice_parser() -> impl TypedValueParser<Value = Choice> {

@@ -170,3 +170,9 @@ fn a_save_by_way_of_the_temporary_folder_is_also_swept_with_that_on_another_disk
     let run = crash(&folder, &["--faults", "kill"]).expect_code(0);
     assert!(run.stdout.contains("the command fails where /tmp is on another disk"), "{run}");
 }
+
+#[test]
+fn half_of_a_new_file_is_no_doubt_while_the_old_ones_are_whole() {
+    let script = "set -eC; { cat data; date +%N; } > copy; sync copy .; rm data";
+    results(&require!(project(script)), &["--faults", "kill"], 0);
+}

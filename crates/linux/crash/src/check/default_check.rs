@@ -67,6 +67,9 @@ struct Suspects {
     still_damaged: VecDeque<(PathBuf, Damage)>,
     /// The files whose bytes tell nothing.
     unknown: Vec<PathBuf>,
+    /// Whether the command has not succeeded, and has left all old files as they were. A new one is
+    /// then a leftover, which matters only if a second run trusts it.
+    is_old_state: bool,
     removal: Option<Removal>,
     retries: Retries,
     /// After a loss that the user has set aside, it is no news that the second run fails.
@@ -161,7 +164,13 @@ impl Suspects {
             (backups.has_copy_of(path), !reference.is_wanted(path), reference.is_incidental(path))
         });
         let removal = removed_file::find(files, removed, &mut pass);
+        let is_as_before = |path| {
+            let Versions { before, found, .. } = files.versions(path);
+            !before.exists() || found == before
+        };
         Suspects {
+            is_old_state: !files.found.ending.is_success()
+                && files.found.files.paths().all(is_as_before),
             fault,
             damaged: damaged.into(),
             examined_files: 0,
@@ -272,10 +281,11 @@ impl Suspects {
         let mut pass = std::mem::take(&mut self.pass);
         pass.undecided.extend(self.still_damaged.drain(..).map(|(path, _)| path));
         for path in self.unknown.drain(..) {
-            match damaged_file::is_restored(reference, &path, second_run) {
-                true => pass.repaired.insert(path),
-                false => pass.undecided.insert(path),
-            };
+            if damaged_file::is_restored(reference, &path, second_run) {
+                pass.repaired.insert(path);
+            } else if !self.is_old_state {
+                pass.undecided.insert(path);
+            }
         }
         pass
     }

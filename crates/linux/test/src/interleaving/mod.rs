@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `plans` | makes the first runs, and then draws and forks plans |
 //! | `computing_threads` | finds the threads that every run has to preempt |
+//! | `long_steps` | finds the tests for which the clock of files has to stay exact |
 //! | `first_run` | keeps what the other choices need of the first of those runs |
 //! | `profile` | learns from the logs of a few runs which places touch shared memory |
 //! | `parts` | finds the tests of a large suite that are worth most of the runs |
@@ -49,6 +50,7 @@
 mod aimed_stalls;
 mod computing_threads;
 mod first_run;
+mod long_steps;
 mod margins;
 mod parts;
 mod plans;

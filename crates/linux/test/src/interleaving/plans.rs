@@ -13,7 +13,7 @@ use quorate_run_core::simulation::{Run, drop_checkpoints};
 use super::first_run::{FirstRun, is_sequential};
 use super::profile::{Parts, Profile};
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
-use super::{computing_threads, parts, simple_schedules};
+use super::{computing_threads, long_steps, parts, simple_schedules};
 use crate::findings::TestFindings;
 use crate::interleaving::reruns::{reseed, run_quickly, run_with_log, with_log};
 use crate::test_plan::{delay_of_late_readings, margin_of};
@@ -88,6 +88,7 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
             break;
         }
     }
+    profile.needs_exact_file_times = long_steps::hide_ticks(&profile);
     if profile.costly_start().is_none() {
         drop_checkpoints();
     }
@@ -114,6 +115,7 @@ pub(crate) fn measure_part(whole: &Profile, tests: &[String]) -> Profile {
         computing_threads: whole.computing_threads.clone(),
         test_control: whole.test_control.clone(),
         tests: tests.to_vec(),
+        needs_exact_file_times: whole.needs_exact_file_times,
         is_of_part: true,
         ..Profile::default()
     };

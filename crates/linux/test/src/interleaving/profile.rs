@@ -84,6 +84,8 @@ pub(crate) struct Profile {
     /// The length of the longest log.
     pub(super) system_calls: u64,
     pub(crate) observations: Observations,
+    /// Whether a test relies on a tick of the files' clock during a long computation.
+    pub(crate) needs_exact_file_times: bool,
     /// `None` if the test cannot be run.
     pub(crate) first_run: Option<Arc<FirstRun>>,
     /// The plan of the first of its runs that has failed.

@@ -11,10 +11,11 @@ mod verdict;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use quorate_engine::campaign::Outcome;
+use quorate_engine::campaign::{MarkKind, Outcome};
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
+use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
 use quorate_run_core::plan::test_control::ObservedTests;
 use quorate_run_core::plan::test_harness::{Harness, HarnessKind};
@@ -169,6 +170,13 @@ impl Lifecycle for TestRun {
 
     /// The verdict has quoted the errors already, and the summary says how to set a failure aside.
     fn conclude(&self, _: &Plan, _: &Jobs, outcome: &mut Outcome) {
+        let hang = outcome.signature().filter(|it| it.violation == TEST_HANGS);
+        if let Some(Assertion { test, .. }) = hang.as_ref().and_then(Assertion::of_signature)
+            && self.test.baseline.as_ref().is_some_and(|it| it.has_hang(test))
+        {
+            outcome.marks.insert(MarkKind::KnownFailure.key_of(test), 1);
+            outcome.set_failure(None);
+        }
         if let Some(failure) = &mut outcome.failure {
             failure.known_as = None;
         }

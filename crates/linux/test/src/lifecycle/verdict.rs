@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_engine::campaign::{Case, Outcome};
+use quorate_engine::campaign::Case;
 use quorate_engine::trace::Entity;
 use quorate_linux::kernel::ExitStatus;
-use quorate_linux::observations::Observation;
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, quote};
 use quorate_run_core::failures::headline;
@@ -34,12 +33,6 @@ pub(super) fn judge(
     status: ExitStatus,
     findings: &mut TestFindings,
 ) -> RunResult {
-    if !status.is_success()
-        && let Some(passed) = pass_with_real_ticks(cx)
-    {
-        *findings = passed.findings();
-        return Ok(());
-    }
     let lines = cx.jobs.kept_output.clone();
     let reported = Reported::read(cx.kernel);
     let mut results = test_output::read(&lines);
@@ -103,22 +96,6 @@ pub(super) fn judge(
     let has_reason =
         test_output::has_crash(&lines) || cx.jobs.ends_on_stderr && plain_message.len() == 1;
     Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
-}
-
-/// A test may compute for so long between two changes of a file that any real clock ticks. So after a
-/// long step, a failure counts only if it stays with a clock that ticks there too.
-fn pass_with_real_ticks(cx: &Context<'_>) -> Option<Outcome> {
-    let seen = &cx.kernel.world.observations;
-    let is_in_doubt = seen.has(Observation::LongStep) && seen.has(Observation::FileTimes);
-    if !is_in_doubt || cx.plan.conditions.ticks_in_long_steps {
-        return None;
-    }
-    let mut plan = cx.plan.clone();
-    plan.change_conditions(|it| it.ticks_in_long_steps = true);
-    let run = simulate(&Arc::new(plan), RunMode::FromStart { is_traced: false, until: None });
-    // A known failure would be lost with its count.
-    let is_clean = |it: &Outcome| it.findings::<TestFindings>().failed_tests.is_empty();
-    Some(run.ok()?.outcome).filter(|it| it.failure.is_none() && is_clean(it))
 }
 
 /// A list is incomplete if a file has failed in its import. Otherwise only the exit code of a harness

@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::changes::SourceFile;
 
 /// So many words tell one message from another, and seldom reach its values.
-const TELLING_WORDS: usize = 3;
+const TELLING_WORDS: usize = 2;
+const WORDS_OF_HANGS: &str = "hangs deadlock timed timeout Timeout TimeoutException";
 /// A report may quote all that a test has printed, and each plan has a copy.
 const MAX_WORDS: usize = 2_000;
 
@@ -58,6 +59,13 @@ impl Baseline {
         (has_words || known.is_empty()) && !place.is_some_and(|(file, at)| self.is_new(file, at))
     }
 
+    /// Whether a test has hung there, or has met its runner's timeout.
+    pub(crate) fn has_hang(&self, test: &str) -> bool {
+        self.failures
+            .get(test)
+            .is_some_and(|known| words(WORDS_OF_HANGS).any(|it| known.contains(&it)))
+    }
+
     fn is_new(&self, file: &str, line: usize) -> bool {
         let is_meant = |path: &Path| path.ends_with(file.trim_start_matches("./"));
         self.new_lines.iter().any(|(path, lines)| is_meant(path) && lines.contains(&line))
@@ -87,6 +95,8 @@ fn a_failure_is_an_old_one_by_its_words_and_its_line() {
     let mut baseline = Baseline { new_lines, ..Baseline::default() };
     baseline.add("TestLot".to_owned(), "lot_test.go:2: sold 7 twice: \"ann\"");
     baseline.add("TestSilent".to_owned(), "");
+    baseline.add("TestStuck".to_owned(), "panic: test timed out after 10m0s");
+    assert!(baseline.has_hang("TestStuck") && !baseline.has_hang("TestLot"));
     for (test, message, is_old) in [
         ("TestLot", "lot_test.go:3: sold 9 twice: \"bob\"", true),
         ("TestLot", "lot_test.go:2: sold 9 twice", false),

@@ -3,7 +3,8 @@
 //! Two changes can thus get the same time, and a new file can look older than an earlier reading of
 //! the clock. Computing takes almost no simulated time, so a whole program could start and end
 //! within one tick. The kernel therefore also ticks as if each system call took 50 µs. One
-//! long computation has no calls, so `lifecycle/verdict.rs` confirms a failure that follows one.
+//! long computation has no calls, so a program that relies on one keeps exact times
+//! (`interleaving/long_steps.rs`).
 //!
 //! # Limits
 //!
@@ -33,7 +34,8 @@ impl Variation for FileTick {
 
     fn draw(&self, plan: &mut Plan, draw: &mut Draw<'_>) {
         let is_coarse = draw.profile.observations.has(Observation::FileTimes)
-            && draw.chance.below(EXACT_ONE_IN) != 0;
+            && draw.chance.below(EXACT_ONE_IN) != 0
+            && !draw.profile.needs_exact_file_times;
         plan.latest_conditions_mut().file_tick = is_coarse.then(|| *draw.chance.pick(&TICKS));
     }
 

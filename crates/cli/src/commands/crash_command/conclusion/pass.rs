@@ -128,7 +128,8 @@ fn add_unseen(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     let survey = conclusion.sweep.survey();
     if survey.reads_input && has_piped_input() {
         let text = "the command reads its standard input, and yours was dropped: use sh -c 'COMMAND < FILE'";
-        assurance.add(Judged, Missing, text);
+        let (standing, text) = unjudged(text, None, conclusion);
+        assurance.add(Judged, standing, text);
     }
     if survey.needs_one_disk {
         let text =

@@ -87,8 +87,8 @@ mod wrong_line;
 
 pub use quorate_linux::fault_points::PointFault;
 pub use quorate_linux::machine_settings::FileSystem;
-pub use quorate_run_core::front_ends::caller::Today;
 pub use quorate_run_core::plan::result_files::{REPORT_FILE, RESULTS_SUBFOLDER, is_result};
+pub use quorate_run_core::plan::today::Today;
 
 pub use self::findings::SweepFindings;
 pub use self::front_end::{is_crash, struck_program};

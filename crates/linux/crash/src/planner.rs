@@ -11,8 +11,9 @@ use quorate_engine::{Nanos, Seed};
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::Scheduling;
 use quorate_run_core::cluster::{Cluster, Description, Exploration, MachinesSpec, Planner};
-use quorate_run_core::front_ends::caller::{self, Today, file_name, folder_name, shell_line};
+use quorate_run_core::front_ends::caller::{self, file_name, folder_name, shell_line};
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
+use quorate_run_core::plan::today::Today;
 use quorate_run_core::plan::{Plan, Project};
 
 use super::crash_plan::CrashPlan;

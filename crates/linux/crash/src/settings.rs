@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engine::Nanos;
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::machine_settings::{FileSystem, default_memory_bytes};
-use quorate_run_core::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
+use quorate_run_core::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT};
+use quorate_run_core::plan::today::Today;
 
 /// The command, its faults and its machine.
 #[derive(Clone, Debug)]

@@ -35,6 +35,7 @@
     allow(dead_code, unused_imports)
 )]
 
+mod baseline;
 mod causes;
 mod delay;
 mod diagnosis;
@@ -76,9 +77,10 @@ use quorate_engine::quantity::Choices;
 use quorate_run_core::cluster::{Cluster, Description, MachinesSpec};
 pub use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::front_ends::caller;
-pub use quorate_run_core::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT, Today};
+pub use quorate_run_core::front_ends::caller::{DEFAULT_SPIN_LIMIT, DEFAULT_TIMEOUT};
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
 pub use quorate_run_core::plan::result_files::DIAGNOSIS_FILE;
+pub use quorate_run_core::plan::today::Today;
 use quorate_run_core::plan::{Choice, Plan};
 use quorate_run_core::reruns::recording::Recording;
 

@@ -49,7 +49,11 @@ impl Planner for TestPlanner {
         if self.turns(&whole).whole_one_in().is_some_and(|one_in| !seed.0.is_multiple_of(one_in)) {
             profile = self.profile_of_part_number(&whole, seed.0);
         }
-        self.independent_plan(cluster, seed, &whole, &profile)
+        let plan = match whole.costly_start() {
+            Some(start) => interleaving::fork(start, Nanos::ZERO, seed, &profile),
+            None => interleaving::draw(self.plain_plan(cluster, seed), &profile),
+        };
+        self.vary(plan, &profile)
     }
 
     fn fork(&self, cluster: &Cluster, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
@@ -111,21 +115,6 @@ impl TestPlanner {
 
     pub(super) fn of(cluster: &Cluster) -> Option<&TestPlanner> {
         (&*cluster.planner as &dyn Any).downcast_ref()
-    }
-
-    /// One that has no parent. `profile` is the `whole` one, or that of a part.
-    fn independent_plan(
-        &self,
-        cluster: &Cluster,
-        seed: Seed,
-        whole: &Profile,
-        profile: &Profile,
-    ) -> Plan {
-        let plan = match whole.costly_start() {
-            Some(start) => interleaving::fork(start, Nanos::ZERO, seed, profile),
-            None => interleaving::draw(self.plain_plan(cluster, seed), profile),
-        };
-        self.vary(plan, profile)
     }
 
     pub(super) fn new_start(&self, cluster: &Cluster, seed: Seed) -> Plan {
@@ -251,9 +240,12 @@ impl TestPlanner {
         })
     }
 
+    /// Each run is a new start, since an import may draw the random values that decide.
     fn usual_errors(&self, cluster: &Cluster, profile: &Profile) -> Option<BTreeSet<String>> {
-        let plans = (1..).map(|seed| self.independent_plan(cluster, Seed(seed), profile, profile));
-        usual_errors::find(profile, plans.map(|plan| with_order(plan, self.plain_order())))
+        let starts =
+            (1..).map(|seed| interleaving::draw(self.plain_plan(cluster, Seed(seed)), profile));
+        let plans = starts.map(|plan| with_order(self.vary(plan, profile), self.plain_order()));
+        usual_errors::find(profile, plans)
     }
 
     /// `None` before the first run.

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use quorate_run_core::front_ends::caller::{file_name, folder_name, shell_line};
 use quorate_run_core::plan::test_harness::{Harness, HarnessKind};
 
+use crate::baseline::Baseline;
 use crate::focus::Focus;
-use crate::selection::baseline::Baseline;
 
 /// Such a program is often a script that starts many processes before the interpreter. A version may
 /// follow its name.

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use quorate_engine::Nanos;
-use quorate_run_core::front_ends::caller::Today;
 use quorate_run_core::plan::inherited_variables::InheritedVariables;
+use quorate_run_core::plan::today::Today;
 use quorate_run_core::plan::{Choice, Plan};
 use serde::{Deserialize, Serialize};
 
+use super::baseline::Baseline;
 use super::invocation::Invocation;
 use super::neighbour::Neighbour;
-use super::selection::baseline::Baseline;
 
 /// A test has to survive any shorter delay, unless the user asks for another margin.
 pub(super) const DEFAULT_MARGIN: Nanos = Nanos::from_secs(1);

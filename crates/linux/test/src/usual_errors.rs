@@ -29,7 +29,7 @@ pub(crate) fn find(
         && (number < MIN_RUNS || steps < MAX_STEPS)
         && let Some(run) = run_quickly(plan)
     {
-        steps += run.outcome.events.saturating_sub(run.outcome.inherited.events);
+        steps += run.outcome.events;
         // A failure may have ended the run before the error.
         if run.outcome.failure.is_none() {
             let own = run.outcome.findings::<TestFindings>().stray_errors();

@@ -15,8 +15,8 @@ use super::disruptions::ActionSpec;
 use super::fault_tables::FaultTables;
 use super::node_specs::{Group, NodeOverride};
 use super::triggered_faults::TriggeredSpec;
-use crate::front_ends::caller::Today;
 use crate::plan::Strategy;
+use crate::plan::today::Today;
 
 /// A front end begins with the default, and sets what its user has said. It has to add at least one
 /// group. A mistake in it is named by the path that the field has in a cluster file.

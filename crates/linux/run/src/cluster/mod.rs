@@ -49,9 +49,9 @@ pub(crate) use self::node_specs::{
 pub use self::planner::{Exploration, Planner};
 pub(crate) use self::triggered_faults::TriggeredSpec;
 pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};
-use crate::front_ends::caller::Today;
 use crate::plan::Project;
 use crate::plan::project_folder::resolved_above;
+use crate::plan::today::Today;
 use crate::workloads::maelstrom::FiguresLog;
 
 /// A cluster file that has been read and checked.

@@ -19,6 +19,7 @@ pub(crate) mod start_fault;
 pub(crate) mod strace_options;
 pub mod test_control;
 pub mod test_harness;
+pub mod today;
 mod triggers;
 mod upgrades;
 mod validate;

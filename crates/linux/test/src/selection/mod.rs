@@ -4,7 +4,6 @@
 //! | --- | --- |
 //! | `listing` | asks a program for the names of its tests |
 //! | `junit_files`, `reported` | read the cases of JUnit's XML, and find their tests |
-//! | `baseline` | tells the failures of `--baseline` from new ones |
 //! | `changes` | asks git for the old and the new text of each changed file |
 //! | `source_lines`, `outline` | find the definitions in a text, and those that have changed |
 //! | `touched` | finds the tests of such a definition |
@@ -16,7 +15,6 @@
 //! failed hook or a failed import ends a run, whichever test it belongs to. If there is nothing to
 //! test, shards write no results, and a merge finds none.
 
-pub(crate) mod baseline;
 mod changes;
 mod junit_files;
 pub(crate) mod listing;
@@ -31,10 +29,10 @@ use std::path::PathBuf;
 use quorate_base::Error;
 use quorate_run_core::Cluster;
 
-use self::baseline::Baseline;
 use self::junit_files::ReportedCase;
 use self::listing::Listing;
 use self::touched::Touched;
+use crate::baseline::Baseline;
 use crate::focus::{Focus, fits_command};
 use crate::target::Target;
 
@@ -94,7 +92,8 @@ impl Request {
         let changes = changes::since(base)?;
         let touched = touched::all_in(&changes.files).into_iter().map(Wanted::Touched);
         let wanted = touched.chain(changes.has_other_tests.then_some(Wanted::Unknown)).collect();
-        let change = Baseline::of_change(&changes.files);
+        let mut change = Baseline::default();
+        changes.files.iter().for_each(|it| change.add_file(&it.path, &it.old_text, &it.text));
         Ok(Request { wanted, report: Vec::new(), baseline, change })
     }
 

@@ -1,7 +1,7 @@
 //! What the date, the time of day and the time zone have in common: when a run begins.
 
-use quorate_run_core::front_ends::caller::first_day_with;
 use quorate_run_core::plan::Plan;
+use quorate_run_core::plan::today::first_day_with;
 use time::{Time, UtcDateTime};
 
 use crate::experiments::Experiments;

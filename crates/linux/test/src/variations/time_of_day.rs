@@ -1,6 +1,6 @@
 //! The time of day at which a run begins, in UTC and in whole seconds.
 
-use quorate_run_core::front_ends::caller::PLAIN_TIME;
+use quorate_run_core::plan::today::PLAIN_TIME;
 use quorate_run_core::plan::{Choice, Plan};
 use time::macros::time;
 use time::{Duration, Time};

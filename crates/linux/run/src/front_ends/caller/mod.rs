@@ -1,14 +1,13 @@
 //! One command that runs as its user would run it: in their folder, with their variables, and on
 //! their day.
 
-mod today;
 mod words;
 
 use quorate_engine::{DiskConfig, Nanos, NetworkConfig, NodeConfig, Seed};
 
-pub use self::today::{PLAIN_TIME, Today, first_day_with};
 pub use self::words::{file_name, folder_name, shell_line};
 use crate::cluster::{Cluster, Description, FaultTables, Group, MachinesSpec};
+use crate::plan::today::Today;
 use crate::plan::{FrontEnd, Plan};
 
 /// The simulated time after which a command hangs, unless its user gives another.

@@ -9,8 +9,6 @@ use std::path::{Path, PathBuf};
 use quorate_run_core::failures::assertion::Assertion;
 use serde::{Deserialize, Serialize};
 
-use super::changes::SourceFile;
-
 /// So many words tell one message from another, and seldom reach its values.
 const TELLING_WORDS: usize = 2;
 const WORDS_OF_HANGS: &str = "hangs deadlock timed timeout Timeout TimeoutException";
@@ -27,15 +25,14 @@ pub(crate) struct Baseline {
 }
 
 impl Baseline {
-    /// One without failures so far.
-    pub(super) fn of_change(files: &[SourceFile]) -> Baseline {
-        let new_lines = files.iter().map(|it| (it.path.clone(), new_lines(&it.old_text, &it.text)));
-        let new_lines = new_lines.filter(|(_, lines)| !lines.is_empty()).collect();
-        Baseline { failures: BTreeMap::new(), new_lines }
+    /// Takes the two versions of a file that the change has touched.
+    pub(crate) fn add_file(&mut self, path: &Path, old: &str, new: &str) {
+        let lines = Some(new_lines(old, new)).filter(|it| !it.is_empty());
+        self.new_lines.extend(lines.map(|lines| (path.to_owned(), lines)));
     }
 
     /// `text` is all that the report says of the failure.
-    pub(super) fn add(&mut self, test: String, text: &str) {
+    pub(crate) fn add(&mut self, test: String, text: &str) {
         self.failures.entry(test).or_default().extend(words(text).take(MAX_WORDS));
     }
 
@@ -90,9 +87,9 @@ fn new_lines(old: &str, new: &str) -> BTreeSet<usize> {
 
 #[test]
 fn a_failure_is_an_old_one_by_its_words_and_its_line() {
-    let lines = new_lines("draw()\ncheck(a)", "draw()\ncheck(b)\n  check(a)");
-    let new_lines = BTreeMap::from([(PathBuf::from("/shop/lot_test.go"), lines)]);
-    let mut baseline = Baseline { new_lines, ..Baseline::default() };
+    let mut baseline = Baseline::default();
+    let path = Path::new("/shop/lot_test.go");
+    baseline.add_file(path, "draw()\ncheck(a)", "draw()\ncheck(b)\n  check(a)");
     baseline.add("TestLot".to_owned(), "lot_test.go:2: sold 7 twice: \"ann\"");
     baseline.add("TestSilent".to_owned(), "");
     baseline.add("TestStuck".to_owned(), "panic: test timed out after 10m0s");

@@ -99,7 +99,12 @@ pub fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
             let mut segments = log_segments(disk);
             let Some(newest) = segments.pop() else { return Vec::new() };
             let earlier = segments.into_iter().map(|segment| whole(segment.file));
-            let before = 0..LastBatch::of(disk, &newest).frames.start;
+            let last = LastBatch::of(disk, &newest);
+            // An earlier seal is then all that tells a write that has gone astray from a torn batch.
+            let has_one_seal = last.seal_is_damaged
+                && last.has_earlier_unreadable
+                && has_blank_sector(disk, &newest, &(0..last.frames.start));
+            let before = 0..if has_one_seal { 0 } else { last.frames.start };
             earlier.chain([Exposed { file: newest.file, bytes: before }]).collect()
         }
         FileKind::LogEnd | FileKind::LogSeal => {
@@ -148,14 +153,19 @@ pub fn followed_batches(disk: &MemDisk) -> Vec<Exposed> {
     for segment in log_segments(disk).iter().filter(|_| log_is_durable(disk)) {
         // The offsets at which batches begin, after the first; and how many of those have a seal.
         let mut starts = Vec::new();
-        let mut sealed = 0;
+        let (mut sealed, mut sealed_before) = (0, 0);
         let mut follows_seal = false;
         let shown = inspect::segment(disk, segment, None, |found| {
+            // A reader corrects such a seal where it expects one, but cannot find it behind a hole.
+            if found.what == ItemKind::FlippedBit {
+                sealed = sealed_before;
+                return;
+            }
             if std::mem::take(&mut follows_seal) {
                 starts.push(found.offset);
             }
             if let ItemKind::Seal(_) = found.what {
-                (follows_seal, sealed) = (true, starts.len());
+                (follows_seal, sealed_before, sealed) = (true, sealed, starts.len());
             }
         });
         let pairs = starts[..sealed].windows(2).filter(|_| shown.is_ok());
@@ -203,6 +213,8 @@ struct LastBatch {
     seal_is_damaged: bool,
     /// Whether `frames` has unreadable bytes, which may be whole batches with their seals.
     follows_unreadable: bool,
+    /// Whether the batches before it have.
+    has_earlier_unreadable: bool,
 }
 
 impl LastBatch {
@@ -226,6 +238,7 @@ impl LastBatch {
                     has_zeros: seal.zero_sectors > 0,
                     is_damaged: matches!(found.what, ItemKind::SealOfDamaged(_)),
                     seal_is_damaged: false,
+                    has_earlier_unreadable: last.has_earlier_unreadable || last.follows_unreadable,
                     follows_unreadable: std::mem::take(&mut has_unreadable),
                 };
                 begin = None;

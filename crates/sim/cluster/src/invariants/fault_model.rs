@@ -23,6 +23,8 @@
 //! disks, the log's tests try every small damage, and `refuses_lost_disk` starts a copy of a member
 //! with an empty disk, which must refuse to take part.
 
+use std::collections::BTreeMap;
+
 use quorate_engine::{Fault, FileKind, Nanos, NodeId};
 use quorate_oracle::consensus::Slot;
 use quorate_oracle::consensus::quorum::{Group, Members};
@@ -39,11 +41,38 @@ const MIN_NOTICED_JUMP_NS: i64 = 1_100_000_000;
 
 /// By how much leases may end early: the sum of the forward jumps that no leader can notice.
 pub(crate) fn unnoticed_jumps(schedule: &Schedule) -> Nanos {
-    let jumps = schedule.faults.iter().filter_map(|scheduled| match scheduled.fault {
-        Fault::ClockJump { by, .. } => Some(by.as_nanos()),
-        _ => None,
-    });
-    Nanos::from_nanos(jumps.filter(|by| (0..MIN_NOTICED_JUMP_NS).contains(by)).sum::<i64>() as u64)
+    let mut by_node = BTreeMap::<NodeId, Vec<Jump>>::new();
+    for scheduled in &schedule.faults {
+        if let Fault::ClockJump { node, by } = scheduled.fault {
+            let jump = Jump { at_ns: scheduled.at.as_nanos(), by_ns: by.as_nanos() };
+            by_node.entry(node).or_default().push(jump);
+        }
+    }
+    Nanos::from_nanos(by_node.into_values().map(most_unnoticed_ns).sum())
+}
+
+#[derive(Clone, Copy)]
+struct Jump {
+    at_ns: u64,
+    by_ns: i64,
+}
+
+/// A member sees only the sum of the jumps between two readings of its clock. So a long one back and
+/// a long one forward can be a short one, and this takes the worst way to group them.
+fn most_unnoticed_ns(mut jumps: Vec<Jump>) -> u64 {
+    jumps.sort_by_key(|jump| jump.at_ns);
+    let mut most_before = vec![0];
+    for end in 0..jumps.len() {
+        let with_group_from = |start: usize| {
+            let sum: i128 = jumps[start..=end].iter().map(|it| i128::from(it.by_ns)).sum();
+            let seen = sum + i128::from(jumps[end].at_ns - jumps[start].at_ns);
+            let is_unnoticed = sum > 0 && seen < MIN_NOTICED_JUMP_NS.into();
+            most_before[start] + if is_unnoticed { sum as u64 } else { 0 }
+        };
+        let most = (0..=end).map(with_group_from).max().unwrap_or_default();
+        most_before.push(most);
+    }
+    most_before[jumps.len()]
 }
 
 impl ShadowCluster {
@@ -256,5 +285,20 @@ impl ShadowCluster {
         let votes = self.members_where(|voter| voter.last_after_crash() <= last).with(member);
         self.groups_after(log, commit)
             .any(|group| group.electorate().contains(member) && group.has_quorum(votes))
+    }
+}
+
+#[test]
+fn jumps_count_by_their_sum_only_if_no_reading_has_to_lie_between_them() {
+    for (jumps_ms, unnoticed_ms) in [
+        (&[(0, 300), (10, 900), (5_000, 1_100)][..], 1_200),
+        (&[(0, -18_000), (1, 18_700)], 700),
+        (&[(0, 18_700), (1, -18_000), (2, 200)], 900),
+        (&[(0, -18_000), (500, 18_700)], 0),
+        (&[(0, -18_000), (1, 20_000)], 0),
+    ] {
+        let jump = |&(at, by): &(u64, i64)| Jump { at_ns: at * 1_000_000, by_ns: by * 1_000_000 };
+        let found = most_unnoticed_ns(jumps_ms.iter().map(jump).collect());
+        assert_eq!(found, unnoticed_ms * 1_000_000, "{jumps_ms:?}");
     }
 }

@@ -153,19 +153,20 @@ pub fn followed_batches(disk: &MemDisk) -> Vec<Exposed> {
     for segment in log_segments(disk).iter().filter(|_| log_is_durable(disk)) {
         // The offsets at which batches begin, after the first; and how many of those have a seal.
         let mut starts = Vec::new();
-        let (mut sealed, mut sealed_before) = (0, 0);
+        let mut sealed = 0;
         let mut follows_seal = false;
         let shown = inspect::segment(disk, segment, None, |found| {
-            // A reader corrects such a seal where it expects one, but cannot find it behind a hole.
+            // A reader cannot find a corrected seal behind a hole, and the write may land on the seals
+            // before it. So only a later, intact one counts.
             if found.what == ItemKind::FlippedBit {
-                sealed = sealed_before;
+                sealed = 0;
                 return;
             }
             if std::mem::take(&mut follows_seal) {
                 starts.push(found.offset);
             }
             if let ItemKind::Seal(_) = found.what {
-                (follows_seal, sealed_before, sealed) = (true, sealed, starts.len());
+                (follows_seal, sealed) = (true, starts.len());
             }
         });
         let pairs = starts[..sealed].windows(2).filter(|_| shown.is_ok());

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use clap::Args;
 use quorate_base::Error;
+use quorate_base::advice::Setting;
 use quorate_base::user_text::shell_path;
 use quorate_cli_core::campaign::{
     self, CampaignArgs, CampaignFindings, ClusterDetail, SummaryList, junit,
@@ -96,8 +97,10 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         args.cluster.check_placeholders(&clusters, &names.join(", "))?;
     }
     let is_dated = clusters.iter().any(|it| it.description.machines.year.is_none());
+    // The author of a Rust test has no flags with which to repeat a campaign.
+    let announces = is_dated && Setting::RESUME.is_flag();
     let today = today
-        .unwrap_or_else(|| if is_dated { announce_real_day(output) } else { Today::on_host() });
+        .unwrap_or_else(|| if announces { announce_real_day(output) } else { Today::on_host() });
     let found = RefCell::new(Vec::new());
     let find = |file: &str, out: &Path, resumed: Option<&Record>| {
         // Reading a file again would build its images again.

@@ -370,7 +370,7 @@ mod tests {
         let recording = json!({ "log": { "entries": entries } }).to_string();
         let mut requests = Requests::default();
         add_to(&mut requests, &recording, "visit.har", &|_| true).unwrap();
-        assert_eq!(requests.login[0].url, "http://notes/csrf-cookie");
+        assert_eq!(requests.login[0].url, "notes/csrf-cookie");
 
         let (url, mut session) = (Url::split(&requests.login[0].url), Session::default());
         let headers = vec![("Set-Cookie".to_owned(), "XSRF-TOKEN=fresh%3D; Path=/".to_owned())];

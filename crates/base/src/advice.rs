@@ -51,6 +51,7 @@ impl Setting {
     pub const RESUME: Setting = Setting("resume");
     pub const SAMPLES: Setting = Setting("samples");
     pub const TIMEOUT: Setting = Setting("timeout");
+    pub const TODAY: Setting = Setting("today");
     pub const VERBOSE: Setting = Setting("verbose");
 }
 

@@ -59,7 +59,7 @@ pub(crate) struct ClusterArgs {
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
     #[arg(help_heading = heading::PROGRAMS)]
     set: Vec<(String, String)>,
-    /// Start the clocks on this day, such as 2031-07-24 [default: $QUORATE_TODAY, or the real day]
+    /// Count dates from this day, such as 2031-07-24 [default: $QUORATE_TODAY, or the real day]
     #[arg(long, value_name = "DATE", help_heading = heading::PROGRAMS)]
     pub(crate) today: Option<Today>,
     #[command(flatten)]

@@ -98,7 +98,7 @@ fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     }
     let is_dated = clusters.iter().any(|it| it.description.machines.year.is_none());
     // The author of a Rust test has no flags with which to repeat a campaign.
-    let announces = is_dated && Setting::RESUME.is_flag();
+    let announces = is_dated && Setting::TODAY.is_flag();
     let today = today
         .unwrap_or_else(|| if announces { announce_real_day(output) } else { Today::on_host() });
     let found = RefCell::new(Vec::new());

@@ -39,9 +39,10 @@ struct Campaign<'a> {
     stamp: String,
 }
 
-pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Result<(), String> {
+pub(super) fn run(number: u32, file: &ClusterFile, options: &Options) -> Result<(), String> {
     let files = &TestFiles::new(number, &options.variables)?;
-    let texts = String::from_iter(file.for_each_size()?.iter().map(|(_, it)| it.to_toml()));
+    let sized = file.for_each_size()?;
+    let texts = String::from_iter(sized.iter().map(|(_, it)| it.to_toml()));
     let settings = format!("{texts}{:?}", options.known_failures);
     let mut campaign = Campaign {
         clusters: Vec::new(),
@@ -51,8 +52,8 @@ pub(super) fn run(number: u32, mut file: ClusterFile, options: &Options) -> Resu
         script: saved_run::within_string(&shell_word(&files.role_script())),
         stamp: format!("# quorate-harness, with the settings {}\n", checksum(&settings)),
     };
-    file.set("directory", files.root.to_string_lossy());
-    for (suffix, file) in file.for_each_size()? {
+    for (suffix, mut file) in sized {
+        file.set("directory", files.root.to_string_lossy());
         let path = files.path(&format!("cluster{suffix}.toml"));
         files.write(&path, &file.to_toml().replace(SCRIPT, &campaign.script))?;
         campaign.clusters.push(path);

@@ -558,7 +558,7 @@ impl<'a, Style> Cluster<'a, Style> {
         if self.roles.len() == 1 {
             self.file.set_default("setup", ":");
         }
-        campaign::run(number, self.file, &self.options)
+        campaign::run(number, &self.file, &self.options)
     }
 
     fn play(mut self, words: &[String]) -> ! {

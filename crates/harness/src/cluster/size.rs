@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 
 /// A number of nodes, such as `3`, or a range of them, such as `3..=7`.
 ///
-/// The sizes of a range share the runs, and several ranges advance together. Some bugs of a quorum need an even number of
-/// nodes, or more than five.
+/// The sizes of a range share the runs, and several ranges advance together. Some bugs of a quorum
+/// need an even number of nodes, or more than five.
 pub trait Size {
     /// The sizes to try.
     fn range(self) -> RangeInclusive<usize>;

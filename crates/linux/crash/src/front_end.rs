@@ -53,7 +53,7 @@ impl FrontEnd for CrashPlan {
         let grid = pairing::run_undisturbed(self, &undisturbed)
             .and_then(|()| pairing::grid_of(self, &undisturbed, &scope))
             .unwrap_or_default();
-        Some(grid.pairs.iter().map(|pair| pair.applied_to(plan)).collect())
+        Some(grid.pairs.iter().map(|pair| grid.plan_of(pair, plan)).collect())
     }
 
     fn is_sweep(&self) -> bool {

@@ -48,9 +48,21 @@ impl Grid {
         self.pairs.extend(other.pairs.into_iter().map(|pair| Pair {
             seed: Seed(pair.seed.0 + earlier_pairs),
             point: pair.point + earlier_points,
-            has_temporary_disk: true,
             ..pair
         }));
+    }
+
+    /// The plan of a pair, from that of the first undisturbed run.
+    pub(super) fn plan_of(&self, pair: &Pair, undisturbed: &Plan) -> Plan {
+        let mut plan = Plan { triggers: pair.triggers.clone(), ..undisturbed.clone() };
+        plan.conditions.has_temporary_disk |= self.points[pair.point].has_temporary_disk;
+        plan
+    }
+
+    /// The position of the first point that is of the same undisturbed run as a pair's.
+    pub(super) fn first_point_beside(&self, pair: &Pair) -> usize {
+        let own = self.points[pair.point].has_temporary_disk;
+        self.points.partition_point(|it| own && !it.has_temporary_disk)
     }
 }
 
@@ -85,7 +97,6 @@ pub struct Pair {
     /// Where the same fault strikes again, in the recovery.
     pub in_recovery: Option<Point>,
     pub(super) triggers: Vec<FaultTrigger>,
-    pub(super) has_temporary_disk: bool,
 }
 
 /// What sets a run apart from the plain fault at its point.
@@ -167,11 +178,5 @@ impl Pair {
     pub(super) fn plain_fault(&self) -> Option<PlainFault> {
         let is_plain = self.variant().is_none() && self.in_recovery.is_none();
         is_plain.then_some(PlainFault { point: self.point, fault: self.fault })
-    }
-
-    pub(super) fn applied_to(&self, plan: &Plan) -> Plan {
-        let mut plan = Plan { triggers: self.triggers.clone(), ..plan.clone() };
-        plan.conditions.has_temporary_disk |= self.has_temporary_disk;
-        plan
     }
 }

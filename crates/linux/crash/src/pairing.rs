@@ -294,7 +294,7 @@ impl Pairing<'_> {
 
     /// There are none if the pair fails by itself, which its own run will report.
     fn pairs_in_recovery(&self, first: &Pair) -> Vec<Pair> {
-        let plan = first.applied_to(self.plan);
+        let plan = Plan { triggers: first.triggers.clone(), ..self.plan.clone() };
         let Some(probed) = run_for_log(self.crash, &plan) else { return Vec::new() };
         let log = probed.at_end;
         let begin = probed.lifecycle.first_operation_of_recovery().unwrap_or(log.len());
@@ -357,7 +357,6 @@ fn add_point(grid: &mut Grid, point: Point, triggers: Vec<FaultTrigger>, losses:
         return;
     }
     grid.pairs.extend(triggers.into_iter().map(|trigger| Pair {
-        has_temporary_disk: false,
         seed: FIRST_SEED,
         point: grid.points.len(),
         fault: trigger.fault,

@@ -117,7 +117,7 @@ impl Planner for CrashPlanner {
         let mut plan = self.undisturbed_plan(cluster);
         plan.origin.seed = seed;
         match self.grid.pairs.binary_search_by_key(&seed, |pair| pair.seed) {
-            Ok(position) => self.grid.pairs[position].applied_to(&plan),
+            Ok(position) => self.grid.plan_of(&self.grid.pairs[position], &plan),
             Err(_) => plan,
         }
     }

@@ -150,10 +150,8 @@ impl Sweep {
             let has_effect = !findings.without_effect.contains(seed);
             let PlainFault { point, fault } = *findings.repeats.get(seed).filter(|_| has_effect)?;
             // A run counts only the points of its own undisturbed run.
-            let is_of_second =
-                self.pairs().get((seed.0 - FIRST_SEED.0) as usize)?.has_temporary_disk;
-            let earlier =
-                self.points().partition_point(|it| is_of_second && !it.has_temporary_disk);
+            let pair = self.pairs().get((seed.0 - FIRST_SEED.0) as usize)?;
+            let earlier = self.grid.first_point_beside(pair);
             plain.get(&PlainFault { point: earlier + point, fault }).copied()
         };
         Vec::from_iter(self.pairs().iter().map(|pair| {

@@ -25,10 +25,9 @@ pub struct Conditions {
     /// Without this, the times of files are exact.
     #[serde(rename = "file_tick_ns", skip_serializing_if = "Option::is_none")]
     pub file_tick: Option<Nanos>,
-    /// Whether that clock also ticks in a step that really computes for long. Such a run depends on
-    /// the host, so it only serves to confirm another one.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub ticks_in_long_steps: bool,
+    /// Only a probe has this, since its run depends on the host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub long_steps: Option<LongSteps>,
     /// Whether the temporary folders are [file systems of their own](crate::temporary_disk).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_temporary_disk: bool,
@@ -61,6 +60,15 @@ pub struct Conditions {
     /// Whether a reader can come between the segments of a large write, even on one machine.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub short_reads: bool,
+}
+
+/// What follows from a step that really computes for a whole tick of the files' clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LongSteps {
+    AreObserved,
+    /// That clock ticks too.
+    Tick,
 }
 
 /// How free ports are drawn.

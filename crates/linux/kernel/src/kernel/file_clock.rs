@@ -8,6 +8,7 @@ use quorate_world::{Nanos, NodeId};
 
 use super::clocks::ClockKind;
 use super::world::World;
+use crate::conditions::LongSteps;
 use crate::observations::Observation;
 
 /// Computing takes almost no simulated time, so work that spans several real ticks would fit into one.
@@ -41,7 +42,7 @@ impl World {
     /// Comes after a step during which any real clock would have ticked.
     pub(crate) fn note_long_step(&mut self) {
         self.observations.note(Observation::LongStep);
-        if self.config.conditions.ticks_in_long_steps {
+        if self.config.conditions.long_steps == Some(LongSteps::Tick) {
             self.last_extra_tick = self.now.as_nanos();
         }
     }

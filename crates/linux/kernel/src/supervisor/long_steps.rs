@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::conditions::Conditions;
+use crate::conditions::{Conditions, LongSteps};
 use crate::tracee::Tracee;
 
 /// That of a kernel with `CONFIG_HZ` at 100.
@@ -22,12 +22,11 @@ pub(super) enum StepTimer {
 }
 
 impl StepTimer {
-    /// `None` if the times of files are exact.
+    /// `None` unless the run is a probe.
     pub(super) fn start(conditions: &Conditions, tracee: &Tracee) -> Option<StepTimer> {
-        conditions.file_tick?;
-        match conditions.ticks_in_long_steps {
-            true => tracee.time_used().map(StepTimer::Processor),
-            false => Some(StepTimer::Elapsed(Instant::now())),
+        match conditions.long_steps? {
+            LongSteps::Tick => tracee.time_used().map(StepTimer::Processor),
+            LongSteps::AreObserved => Some(StepTimer::Elapsed(Instant::now())),
         }
     }
 

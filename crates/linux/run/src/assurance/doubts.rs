@@ -2,6 +2,7 @@
 
 use quorate_base::advice::KnownFailure;
 use quorate_engine::campaign::Standing;
+use quorate_engine::campaign::doubt::statement;
 
 use super::{Statement, listed};
 use crate::failures::known_failures::matches_whole;
@@ -36,14 +37,8 @@ pub(super) fn doubts(
 }
 
 pub(super) fn doubt(text: &str, name: &str, findings: &ClusterFindings) -> Statement {
-    if is_known(name, findings) {
-        return (Standing::Caveat, text.to_owned());
-    }
-    let advice = KnownFailure { name: name.to_owned(), is_whole_kind: false }.advice();
-    (
-        Standing::Missing,
-        advice.map_or_else(|| text.to_owned(), |advice| format!("{text}. {advice}")),
-    )
+    let known_as = KnownFailure { name: name.to_owned(), is_whole_kind: false };
+    statement(text, &known_as, is_known(name, findings))
 }
 
 pub(super) fn list(all: Vec<Doubt>, is_verbose: bool) -> String {

@@ -4,7 +4,7 @@
 //! Only real time can tell. So the profile asks once, and no run of a campaign depends on it.
 
 use quorate_engine::Nanos;
-use quorate_linux::conditions::Conditions;
+use quorate_linux::conditions::{Conditions, LongSteps};
 use quorate_linux::observations::Observation;
 
 use super::profile::Profile;
@@ -20,10 +20,10 @@ pub(super) fn hide_ticks(profile: &Profile) -> bool {
     else {
         return false;
     };
-    let run = |tick, ticks_in_long_steps| {
+    let run = |tick, long_steps| {
         let mut plan = first.plan.clone();
         let change = |it: &mut Conditions| {
-            (it.file_tick, it.ticks_in_long_steps) = (Some(tick), ticks_in_long_steps);
+            (it.file_tick, it.long_steps) = (Some(tick), Some(long_steps));
         };
         match first.has_costly_start() {
             true => change(plan.latest_conditions_mut()),
@@ -32,10 +32,14 @@ pub(super) fn hide_ticks(profile: &Profile) -> bool {
         run_quickly(plan)
     };
     for tick in TICKS {
-        match run(tick, false).filter(|it| it.observations.has(Observation::LongStep)) {
+        match run(tick, LongSteps::AreObserved)
+            .filter(|it| it.observations.has(Observation::LongStep))
+        {
             None => break,
             Some(coarse) if coarse.outcome.failure.is_none() => {}
-            Some(_) => return run(tick, true).is_some_and(|it| it.outcome.failure.is_none()),
+            Some(_) => {
+                return run(tick, LongSteps::Tick).is_some_and(|it| it.outcome.failure.is_none());
+            }
         }
     }
     false

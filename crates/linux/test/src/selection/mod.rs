@@ -93,7 +93,9 @@ impl Request {
         let touched = touched::all_in(&changes.files).into_iter().map(Wanted::Touched);
         let wanted = touched.chain(changes.has_other_tests.then_some(Wanted::Unknown)).collect();
         let mut change = Baseline::default();
-        changes.files.iter().for_each(|it| change.add_file(&it.path, &it.old_text, &it.text));
+        if !baseline.is_empty() {
+            changes.files.iter().for_each(|it| change.add_file(&it.path, &it.old_text, &it.text));
+        }
         Ok(Request { wanted, report: Vec::new(), baseline, change })
     }
 

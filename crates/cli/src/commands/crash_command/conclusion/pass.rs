@@ -9,7 +9,7 @@ use quorate_cli_core::campaign::grid::RunResult;
 use quorate_engine::campaign::Assurance;
 use quorate_engine::campaign::Condition::{Control, Judged, Work};
 use quorate_engine::campaign::Standing::{self, Caveat, Missing, Shown};
-use quorate_engine::campaign::doubt::UNJUDGED;
+use quorate_engine::campaign::doubt::{self, UNJUDGED};
 use quorate_run_crash::{Demands, Noticed};
 
 use super::{Conclusion, add_other_faults, listed_files};
@@ -187,12 +187,9 @@ fn add_control(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
 
 /// What only the user can judge leaves the sweep undecided, until they set it aside.
 fn unjudged(text: &str, file: Option<&String>, conclusion: &Conclusion<'_>) -> (Standing, String) {
-    if is_set_aside(UNJUDGED, conclusion) {
-        return (Caveat, text.to_owned());
-    }
     let name = file.map_or(UNJUDGED.to_owned(), |file| format!("{UNJUDGED}:{file}"));
-    let advice = KnownFailure { name, is_whole_kind: file.is_none() }.advice();
-    (Missing, advice.map_or_else(|| text.to_owned(), |advice| format!("{text}. {advice}")))
+    let name = KnownFailure { name, is_whole_kind: file.is_none() };
+    doubt::statement(text, &name, is_set_aside(UNJUDGED, conclusion))
 }
 
 fn is_set_aside(name: &str, conclusion: &Conclusion<'_>) -> bool {

@@ -98,6 +98,10 @@ impl Error {
                 let what = format!("{} is a folder", file.display());
                 Self::with_remedy(what, "name a file").of_kind(ErrorKind::Io(kind))
             }
+            io::ErrorKind::FileTooLarge => {
+                Self::with_remedy(cannot_read().what, "check that this is the right file")
+                    .of_kind(ErrorKind::TooLarge)
+            }
             io::ErrorKind::OutOfMemory => cannot_read().of_kind(ErrorKind::TooLarge),
             kind => cannot_read().of_kind(ErrorKind::Io(kind)),
         }

@@ -9,10 +9,13 @@
 )]
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io::{self, BufWriter, Read as _, Write as _};
 use std::path::Path;
 
 use crate::{encoding, secrets};
+
+/// The repro files of the longest scenarios have a few MiB.
+const MAX_DOCUMENT_MIB: u64 = 64;
 
 /// The text of a file in UTF-8 or UTF-16, with line feeds and without a byte-order mark.
 pub fn read(path: &Path) -> io::Result<String> {
@@ -20,12 +23,39 @@ pub fn read(path: &Path) -> io::Result<String> {
     Ok(encoding::normalized(&encoding::decode(&bytes)?).into_owned())
 }
 
+/// Like [`read`], for settings, a scenario or a repro file. Refuses one beyond their limit, or
+/// without an end.
+#[doc(hidden)]
+pub fn read_document(path: &Path) -> io::Result<String> {
+    Ok(encoding::normalized(&encoding::decode(&bytes_of_document(path)?)?).into_owned())
+}
+
+fn bytes_of_document(path: &Path) -> io::Result<Vec<u8>> {
+    let (file, mut bytes, max_bytes) = (File::open(path)?, Vec::new(), MAX_DOCUMENT_MIB << 20);
+    if file.metadata()?.len() > max_bytes
+        || file.take(max_bytes + 1).read_to_end(&mut bytes)? as u64 > max_bytes
+    {
+        let what = format!("it is larger than the limit of {MAX_DOCUMENT_MIB} MiB");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, what));
+    }
+    Ok(bytes)
+}
+
 /// Like [`read`], for a file that we only quote or search. It may be in any encoding, and loses
 /// only the characters that are malformed.
 #[doc(hidden)]
 pub fn read_lossy(path: &Path) -> io::Result<String> {
-    let bytes = std::fs::read(path)?;
-    Ok(encoding::normalized(&encoding::decode_lossy(&bytes)).into_owned())
+    Ok(lossy_text(&std::fs::read(path)?))
+}
+
+/// Like [`read_lossy`] within the limit of a document, to see which kind of document a file is.
+#[doc(hidden)]
+pub fn skim_document(path: &Path) -> io::Result<String> {
+    Ok(lossy_text(&bytes_of_document(path)?))
+}
+
+fn lossy_text(bytes: &[u8]) -> String {
+    encoding::normalized(&encoding::decode_lossy(bytes)).into_owned()
 }
 
 /// Writes a whole file without the known secrets, and creates the missing directories above it.
@@ -33,7 +63,16 @@ pub fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
     write_masked(path, &secrets::known().mask_bytes(contents))
 }
 
-/// The same for a plan, whose strings are [masked one by one](secrets::Secrets::mask_in_plan).
+/// Like [`write()`], but holds only one line in memory at a time.
+#[doc(hidden)]
+pub fn write_lines(path: &Path, lines: impl IntoIterator<Item = String>) -> io::Result<()> {
+    create_directory_of(path)?;
+    let (known, mut file) = (secrets::known(), BufWriter::new(File::create(path)?));
+    lines.into_iter().try_for_each(|line| writeln!(file, "{}", known.mask(&line)))?;
+    file.flush()
+}
+
+/// Like [`write()`] for a plan, whose strings are [masked one by one](secrets::Secrets::mask_in_plan).
 #[doc(hidden)]
 pub fn write_masked(path: &Path, contents: &[u8]) -> io::Result<()> {
     create_directory_of(path)?;

@@ -15,6 +15,8 @@
 pub mod advice;
 mod cancellation;
 pub mod cgroup;
+#[doc(hidden)]
+pub mod clipping;
 pub mod counts;
 pub mod encoding;
 mod error;

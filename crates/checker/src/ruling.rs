@@ -3,6 +3,7 @@
 //! Programs construct and destructure a [`Violation`], so it cannot get another field. The entry
 //! points turn a [`Ruling`] into a [`Verdict`].
 
+use quorate_base::clipping::with_clipped_quotations;
 use quorate_history::OperationId;
 
 use crate::anomaly_class::AnomalyClass;
@@ -59,6 +60,6 @@ impl From<Ruling> for Verdict {
 
 impl From<Refutation> for Violation {
     fn from(Refutation { guarantee, message, operations, .. }: Refutation) -> Self {
-        Self { guarantee, message, operations }
+        Self { guarantee, message: with_clipped_quotations(&message).into_owned(), operations }
     }
 }

@@ -1,9 +1,10 @@
 //! The operations of a minimal counterexample, as `quorate check --minimize` shows them: those on a
-//! register or a text as a table, those on an etcd store with their full requests and answers. The
+//! register or a text as a table, those on an etcd store with their requests and answers. The
 //! checker chooses them.
 
 use std::collections::BTreeMap;
 
+use quorate_base::clipping::{clipped, with_clipped_quotations};
 use quorate_history::{EventKind, History, Model, OperationId, Step};
 
 use crate::explain_violation::Explanation;
@@ -11,6 +12,8 @@ use crate::text::Paint;
 use crate::text_timeline::{Row, draw, rows};
 
 const MAX_ROWS: usize = 50;
+/// Of one request or answer.
+const MAX_JSON_CHARS: usize = 1_000;
 
 /// A few operations whose answers refute a history.
 #[derive(Debug)]
@@ -87,7 +90,7 @@ impl Counterexample {
     }
 }
 
-/// The full requests and answers.
+/// The requests and answers, in the format of a history.
 fn lines(history: &History, operations: &[OperationId]) -> Vec<String> {
     let mut lines: BTreeMap<OperationId, String> =
         operations.iter().map(|&id| (id, String::new())).collect();
@@ -123,5 +126,6 @@ fn lines(history: &History, operations: &[OperationId]) -> Vec<String> {
 }
 
 fn json(value: &impl serde::Serialize) -> String {
-    serde_json::to_string(value).expect("operations and results are written as JSON")
+    let json = serde_json::to_string(value).expect("operations and results are written as JSON");
+    clipped(&with_clipped_quotations(&json), 0, MAX_JSON_CHARS).0
 }

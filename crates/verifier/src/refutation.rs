@@ -46,15 +46,22 @@ pub(crate) fn no_order(
     }
     // All values that make no difference to any operation count as one, which no operation writes.
     let asked = named.iter().chain(&others).filter_map(|call| call.op.get("old"));
-    let shown: Vec<_> =
-        asked.chain(named.iter().filter_map(|call| call.answer.get("value"))).collect();
+    let shown = asked.chain(named.iter().filter_map(|call| call.answer.get("value")));
+    let (values, texts): (BTreeSet<_>, BTreeSet<_>) =
+        shown.map(|value| (value.to_string(), data(value))).unzip();
     let known = |held: Json| {
-        let is_text = held.is_string() || held.is_object();
-        let is_shown =
-            |shown: &&Json| **shown == held || is_text && data(shown).starts_with(&data(&held));
-        if is_number || shown.iter().any(is_shown) { held } else { json!([]) }
+        let is_shown = || match held.is_string() || held.is_object() {
+            true => has_prefix(&texts, &data(&held)),
+            false => values.contains(&held.to_string()),
+        };
+        if is_number || is_shown() { held } else { json!([]) }
     };
     search(&named, &others, known(start), known, budget)
+}
+
+/// Whether any of the texts begins with `prefix`.
+fn has_prefix(texts: &BTreeSet<Data>, prefix: &Data) -> bool {
+    texts.range::<Data, _>(prefix..).next().is_some_and(|text| text.starts_with(prefix))
 }
 
 /// The texts that the named transactions read, by key.
@@ -91,7 +98,7 @@ impl Reads {
     fn known(&self, mut held: Json) -> Json {
         held.as_object_mut().expect("transactions leave a map").retain(|key, text| {
             let Some(reads) = self.0.get(key) else { return false };
-            if !text.is_array() && !reads.iter().any(|read| read.starts_with(&data(text))) {
+            if !text.is_array() && !has_prefix(reads, &data(text)) {
                 *text = json!([]);
             }
             true

@@ -9,9 +9,18 @@ use crate::hash_table::Table;
 /// linearized. Completed operations do not matter.
 pub(super) type ConfigurationKey = Box<[Index]>;
 
-/// The sorted classes of the linearized operations of unknown outcome. Operations of one class are
-/// interchangeable.
-pub(super) type UsedClasses = Box<[Index]>;
+/// Comparing this many classes counts as a step of the search.
+const COMPARISONS_PER_STEP: u64 = 1024;
+
+/// How many operations of unknown outcome of one class are linearized. They are interchangeable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct UsedClass {
+    pub(super) class: Index,
+    pub(super) count: Index,
+}
+
+/// These are sorted.
+type UsedClasses = Box<[UsedClass]>;
 
 #[derive(Debug, Default)]
 pub(super) struct DeadEnds {
@@ -19,6 +28,8 @@ pub(super) struct DeadEnds {
     /// For each completion, whether it has a dead end. Most have none.
     completions: Vec<bool>,
     pub(super) bytes: u64,
+    /// Those that the budget has not been charged for.
+    comparisons: u64,
 }
 
 impl DeadEnds {
@@ -32,9 +43,17 @@ impl DeadEnds {
 
     /// Whether the configuration was a dead end with a subset of `used`, which left at least as
     /// many choices.
-    pub(super) fn rules_out(&self, config: &[Index], used: &[Index]) -> bool {
+    pub(super) fn rules_out(&mut self, config: &[Index], used: &[UsedClass]) -> bool {
+        self.comparisons += used.len() as u64;
         let found = self.by_key.get(config);
-        found.is_some_and(|all| all.iter().any(|fewer| is_subset(fewer, used)))
+        found.into_iter().flatten().any(|fewer| is_subset(fewer, used, &mut self.comparisons))
+    }
+
+    /// The steps that the lookups have cost since the last call.
+    pub(super) const fn take_steps(&mut self) -> u64 {
+        let steps = self.comparisons / COMPARISONS_PER_STEP;
+        self.comparisons %= COMPARISONS_PER_STEP;
+        steps
     }
 
     /// Records a dead end, unless that exceeds the memory limit.
@@ -42,11 +61,11 @@ impl DeadEnds {
         &mut self,
         completion: usize,
         config: &[Index],
-        used: &[Index],
+        used: &[UsedClass],
         budget: &mut Budget<'_>,
     ) -> Result<(), Exhausted> {
         self.completions[completion] = true;
-        let mut bytes = allocated::<Index>(used.len());
+        let mut bytes = allocated::<UsedClass>(used.len());
         if let Some(all) = self.by_key.get_mut(config) {
             let before = allocated::<UsedClasses>(all.capacity());
             all.push(used.into());
@@ -88,15 +107,26 @@ pub(super) fn write_key(
 }
 
 /// Whether one sorted multiset is contained in another.
-fn is_subset(one: &[Index], other: &[Index]) -> bool {
+fn is_subset(one: &[UsedClass], other: &[UsedClass], comparisons: &mut u64) -> bool {
     let mut rest = other.iter();
-    one.len() <= other.len() && one.iter().all(|i| rest.any(|j| i == j))
+    let mut has = |it: &UsedClass| {
+        let found = rest.find(|other| other.class >= it.class);
+        found.is_some_and(|other| other.class == it.class && other.count >= it.count)
+    };
+    let is_subset = one.len() <= other.len() && one.iter().all(&mut has);
+    *comparisons += 1 + (other.len() - rest.len()) as u64;
+    is_subset
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::budget::Options;
+
+    fn counted(classes: &[Index]) -> Vec<UsedClass> {
+        let runs = classes.chunk_by(Index::eq);
+        runs.map(|run| UsedClass { class: run[0], count: run.len() as Index }).collect()
+    }
 
     #[test]
     fn a_dead_end_rules_out_configurations_with_fewer_choices() {
@@ -105,7 +135,7 @@ mod tests {
         let mut dead_ends = DeadEnds::new(4);
         assert!(!dead_ends.knows_of(3));
         dead_ends
-            .remember(3, &[3, 1, 0], &[2, 5, 5], &mut budget)
+            .remember(3, &[3, 1, 0], &counted(&[2, 5, 5]), &mut budget)
             .expect("the entry fits the budget");
         assert!(dead_ends.knows_of(3) && !dead_ends.knows_of(2));
         for (used, expected) in [
@@ -115,8 +145,8 @@ mod tests {
             (&[5, 5, 6], false),
             (&[], false),
         ] {
-            assert_eq!(dead_ends.rules_out(&[3, 1, 0], used), expected, "{used:?}");
+            assert_eq!(dead_ends.rules_out(&[3, 1, 0], &counted(used)), expected, "{used:?}");
         }
-        assert!(!dead_ends.rules_out(&[3, 2, 0], &[2, 5, 5]));
+        assert!(!dead_ends.rules_out(&[3, 2, 0], &counted(&[2, 5, 5])));
     }
 }

@@ -23,7 +23,7 @@ use quorate_history::{Data, OperationId};
 use crate::budget::{Budget, Exhausted};
 use crate::operation_intervals::Operation;
 use crate::ruling::Ruling;
-use dead_end_cache::DeadEnds;
+use dead_end_cache::{DeadEnds, UsedClass};
 use real_time_order::{Index, PendingList, RealTimeOrder};
 
 /// An interned state of the object: equal numbers are equal states.
@@ -205,12 +205,14 @@ struct Search<'a, O: Object> {
     order: Vec<(Index, Option<Index>)>,
     /// For each class, the number of its linearized operations.
     used: Vec<Index>,
+    /// The classes that have any, in the order of their first ones.
+    used_classes: Vec<Index>,
     /// The backtracking stack.
     choice_points: Vec<ChoicePoint>,
     choices: Vec<Choice>,
     dead_ends: DeadEnds,
     /// Buffers for the key of a configuration and for its used classes.
-    cache_key: (Vec<Index>, Vec<Index>),
+    cache_key: (Vec<Index>, Vec<UsedClass>),
     /// The furthest completion that the search has reached, and the states there.
     furthest: Option<(usize, Vec<State>)>,
     /// The lookahead ignores the answers from this completion on.
@@ -237,6 +239,7 @@ impl<'a, O: Object> Search<'a, O> {
             done: vec![false; entries.len()],
             order: Vec::with_capacity(entries.len()),
             used: vec![0; real_time.unknown.len()],
+            used_classes: Vec::new(),
             choice_points: Vec::with_capacity(entries.len()),
             choices: Vec::with_capacity(entries.len()),
             dead_ends: DeadEnds::new(real_time.completions.len()),
@@ -292,7 +295,8 @@ impl<'a, O: Object> Search<'a, O> {
             };
             let grown = self.object.bytes() - *counted_bytes;
             *counted_bytes += grown;
-            if let Err(limit) = budget.remember(grown).and_then(|()| budget.step()) {
+            let steps = 1 + self.dead_ends.take_steps();
+            if let Err(limit) = budget.remember(grown).and_then(|()| budget.spend(steps)) {
                 return self.exhausted(limit);
             }
             self.linearize(choice.entry, choice.class);
@@ -311,6 +315,9 @@ impl<'a, O: Object> Search<'a, O> {
         self.config.linearized += 1;
         if let Some(class) = class {
             self.used[class as usize] += 1;
+            if self.used[class as usize] == 1 {
+                self.used_classes.push(class);
+            }
         }
     }
 
@@ -322,6 +329,7 @@ impl<'a, O: Object> Search<'a, O> {
                 self.used[class as usize] -= 1;
             }
         }
+        while self.used_classes.pop_if(|class| self.used[*class as usize] == 0).is_some() {}
         self.open.backtrack(config.completion, self.real_time);
         self.config = config;
     }
@@ -514,7 +522,8 @@ impl<'a, O: Object> Search<'a, O> {
         let ahead = self.open.iter().filter(|entry| self.done[*entry as usize]);
         dead_end_cache::write_key(&mut self.cache_key.0, completion, state, unneeded, ahead);
         self.cache_key.1.clear();
-        self.cache_key.1.extend(self.order.iter().filter_map(|(_, class)| *class));
+        let used = |&class: &Index| UsedClass { class, count: self.used[class as usize] };
+        self.cache_key.1.extend(self.used_classes.iter().map(used));
         self.cache_key.1.sort_unstable();
     }
 

@@ -9,8 +9,8 @@ use crate::hash_table::{Set, Table};
 use crate::linearizability::witness::order_of;
 use crate::operation_intervals::{Operation, Outcome};
 
-/// Limits the length of the text times the number of operations on it.
-const MAX_SCANNED_BYTES: usize = 10_000_000;
+/// Limits the bytes that are compared to split a text, or to search it for each write.
+const MAX_SCANNED_BYTES: usize = 100_000_000;
 
 /// A put or an append, which may have failed.
 #[derive(Clone, Copy, Debug)]
@@ -26,25 +26,22 @@ struct Write<'a> {
 pub(super) fn reasons(recheck: &mut Recheck<'_, '_>) -> Option<Reasons> {
     let (operations, wrong) = (recheck.operations, recheck.wrong);
     let text = read(&operations[wrong])?;
-    if operations.len() > MAX_OPERATIONS_ON_KEY || operations.len() * text.len() > MAX_SCANNED_BYTES
-    {
-        return None;
-    }
     let writes: Vec<Write<'_>> = operations.iter().filter_map(write).collect();
     let (failed, writes): (Vec<_>, Vec<_>) = writes.into_iter().partition(|it| it.has_failed);
     let cause = match elements(text, &writes) {
         Err(from) => Some(unwritten(text, from, &failed)),
-        Ok(elements) => lost(text, operations, wrong, &writes)
+        Ok(elements) => lost(text, elements.as_deref(), operations, wrong, &writes)
             .or_else(|| {
-                let elements = elements?;
-                misplaced(&elements, &writes)
-                    .or_else(|| outdated(&elements, operations, &operations[wrong], &writes))
+                let elements = elements.as_deref()?;
+                misplaced(elements, &writes)
+                    .or_else(|| outdated(elements, operations, &operations[wrong], &writes))
             })
             .or_else(|| apart(text, operations, wrong, &writes))
             .or_else(|| recheck.minimal_conflict()),
     }?;
-    let possible =
-        fitting(operations, wrong, &recheck.options).map(Value::Data).into_iter().collect();
+    let is_small = operations.len() <= MAX_OPERATIONS_ON_KEY;
+    let right = is_small.then(|| fitting(operations, wrong, &recheck.options)).flatten();
+    let possible = right.map(Value::Data).into_iter().collect();
     Some(Reasons { cause, possible, possible_late: Vec::new(), is_all: false })
 }
 
@@ -69,8 +66,8 @@ fn write<'a>(operation: &Operation<'a>) -> Option<Write<'a>> {
     Some(Write { id, invoked, completed, value, is_put, has_failed })
 }
 
-/// Splits a text into written elements. `None` if there are several parses; without any, the error
-/// is the offset up to which the text can be parsed.
+/// Splits a text into written elements. `None` if there are several parses, or the search is too
+/// long; without any, the error is the offset up to which the text can be parsed.
 fn elements<'t>(text: &'t [u8], writes: &[Write<'_>]) -> Result<Option<Vec<&'t [u8]>>, usize> {
     let values: Set<&[u8]> = writes.iter().map(|it| &it.value[..]).collect();
     let mut lengths: Vec<usize> = writes.iter().map(|it| it.value.len()).collect();
@@ -80,14 +77,18 @@ fn elements<'t>(text: &'t [u8], writes: &[Write<'_>]) -> Result<Option<Vec<&'t [
     // For each offset, the length of the element that ends there.
     let mut last = vec![0; text.len() + 1];
     let mut is_clear = true;
-    let mut furthest = 0;
+    let (mut furthest, mut scanned) = (0, 0);
     for from in 0..text.len() {
         if from > 0 && last[from] == 0 {
             continue;
         }
         furthest = from;
-        for length in &lengths {
-            if text.get(from..from + length).is_some_and(|element| values.contains(element)) {
+        for length in lengths.iter().take_while(|length| from + **length <= text.len()) {
+            scanned += length;
+            if scanned > MAX_SCANNED_BYTES {
+                return Ok(None);
+            }
+            if values.contains(&text[from..from + length]) {
                 is_clear &= last[from + length] == 0;
                 last[from + length] = *length;
             }
@@ -116,6 +117,7 @@ fn unwritten(text: &[u8], from: usize, failed: &[Write<'_>]) -> Cause {
 /// Finds an element that has disappeared, though no put can have replaced the text.
 fn lost(
     text: &[u8],
+    elements: Option<&[&[u8]]>,
     operations: &[Operation<'_>],
     wrong: usize,
     writes: &[Write<'_>],
@@ -127,7 +129,13 @@ fn lost(
     let stays = |id: OperationId, invoked: u64| {
         puts.iter().all(|put| put.id == id || put.completed < invoked)
     };
-    let has = |part: &[u8]| part.is_empty() || text.windows(part.len()).any(|it| it == part);
+    let elements: Option<Set<&[u8]>> = elements.map(|all| all.iter().copied().collect());
+    let is_too_long = writes.len() * text.len() > MAX_SCANNED_BYTES;
+    let has = |part: &[u8]| match &elements {
+        _ if part.is_empty() => true,
+        Some(elements) => elements.contains(part),
+        None => is_too_long || text.windows(part.len()).any(|it| it == part),
+    };
     let written = writes.iter().find(|it| {
         let is_there = if it.is_put { text.starts_with(it.value) } else { has(it.value) };
         it.completed < wrong_op.invoked && stays(it.id, it.invoked) && !is_there
@@ -176,7 +184,8 @@ fn outdated(
     wrong_op: &Operation<'_>,
     writes: &[Write<'_>],
 ) -> Option<Cause> {
-    let is_there = |value: &[u8]| elements.contains(&value);
+    let all: Set<&[u8]> = elements.iter().copied().collect();
+    let is_there = |value: &[u8]| all.contains(value);
     if writes.iter().filter(|it| is_there(it.value)).count() != elements.len() {
         return None;
     }

@@ -10,6 +10,7 @@ mod corpus_verdicts;
 mod differential;
 mod foreign_formats;
 mod garbage_reads;
+mod growth;
 mod history_generator;
 mod isolation;
 mod jepsen_workloads;

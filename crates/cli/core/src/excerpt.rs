@@ -3,8 +3,12 @@
 use std::fmt;
 use std::path::Path;
 
+use quorate_base::clipping::clipped;
 use quorate_base::user_text::printable;
 use quorate_base::{Location, files};
+
+/// A repro file has all operations of a client in one line.
+const MAX_CHARS: usize = 200;
 
 /// A line of a file, with the column of an error.
 #[derive(Debug)]
@@ -19,8 +23,9 @@ impl Excerpt {
     /// scenario.
     pub(crate) fn of(place: &Location) -> Option<Self> {
         let text = files::read_lossy(Path::new(&place.file)).ok()?;
-        let text = text.lines().nth(place.line.checked_sub(1)?)?.to_owned();
-        Some(Self { line: place.line, column: place.column, text })
+        let text = text.lines().nth(place.line.checked_sub(1)?)?;
+        let (text, before) = clipped(text, place.column.saturating_sub(1), MAX_CHARS);
+        Some(Self { line: place.line, column: before + 1, text })
     }
 }
 

@@ -17,11 +17,14 @@ use super::wrong_lease_expiry;
 use crate::budget::Options;
 use crate::etcd::report::findings::{Finding, OpRef};
 use crate::etcd::report::messages;
+use crate::hash_table::Set;
 use crate::operation_intervals::{Operations, may_be_excused};
 use crate::ruling::Refutation;
 
-/// The number of answers that are excused together at first. More would make the search too hard.
+/// The number of answers that are excused together at first.
 const INITIAL_GROUP_SIZE: usize = 16;
+/// Each recheck reads the whole history, so groups grow by this factor until one is too hard.
+const GROUP_GROWTH: usize = 8;
 const MAX_SUSPECTS: usize = 10;
 /// Limits the rechecks that look for a violation which names a suspect.
 const MAX_ROUNDS: usize = 8;
@@ -69,20 +72,29 @@ impl Recheck<'_, '_> {
     fn suspects(&mut self, named: &[OperationId]) -> Vec<usize> {
         let operations = self.operations;
         let all = &operations.0;
+        let named: Set<OperationId> = named.iter().copied().collect();
         let mut candidates: Vec<usize> =
             (0..all.len()).filter(|&at| may_be_excused(&all[at])).collect();
         candidates.sort_by_key(|&at| {
             let answered_at = all[at].responses.last().map_or(all[at].completed, |(time, _)| *time);
             (!named.contains(&all[at].id), Reverse(answered_at))
         });
-        let mut groups: Vec<&[usize]> = candidates.chunks(INITIAL_GROUP_SIZE).rev().collect();
+        let named = candidates.partition_point(|&at| named.contains(&all[at].id));
+        let (named, mut rest) = candidates.split_at(named);
+        let mut groups: Vec<&[usize]> = named.chunks(INITIAL_GROUP_SIZE).rev().collect();
+        let (mut size, mut max_size) = (INITIAL_GROUP_SIZE, usize::MAX);
         let mut suspects = Vec::new();
-        while let Some(group) = groups.pop() {
-            if self.steps_left == 0 || suspects.len() == MAX_SUSPECTS {
-                break;
+        while !self.is_spent() && suspects.len() < MAX_SUSPECTS {
+            if groups.is_empty() && !rest.is_empty() {
+                groups.extend(rest.split_off(..size.min(max_size).min(rest.len())));
+                size = size.saturating_mul(GROUP_GROWTH);
             }
+            let Some(group) = groups.pop() else { break };
             let others = self.without(group);
             let fits = self.fits(&others);
+            if fits != Some(false) {
+                max_size = max_size.min(INITIAL_GROUP_SIZE.max(group.len() / 2));
+            }
             match group {
                 _ if fits == Some(false) => {}
                 [only] => suspects.extend(fits.map(|_| *only)),
@@ -104,7 +116,10 @@ impl Recheck<'_, '_> {
         for _ in 0..MAX_ROUNDS {
             let named = (0..all.len()).filter(|&at| violation.operations.contains(&all[at].id));
             let named: Vec<usize> = named.collect();
-            if suspects.is_empty() || named.iter().any(|at| suspects.contains(at)) {
+            if suspects.is_empty()
+                || named.iter().any(|at| suspects.contains(at))
+                || self.is_spent()
+            {
                 return;
             }
             excused.extend(named);

@@ -18,6 +18,11 @@ pub(crate) struct Recheck<'t, 'a> {
 }
 
 impl<'a> Recheck<'_, 'a> {
+    /// Whether the steps or the time are too few for another recheck.
+    pub(crate) fn is_spent(&self) -> bool {
+        self.steps_left < self.operations.0.len() as u64 || self.options.is_out_of_time()
+    }
+
     /// The verdict on a variant of the history; `None` if a limit was reached.
     pub(crate) fn judge(&mut self, operations: &Operations<'_>) -> Option<Result<(), Refutation>> {
         let count = operations.0.len();

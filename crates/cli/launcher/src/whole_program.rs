@@ -61,7 +61,7 @@ fn runs_programs(path: &Path) -> bool {
     if is_gzip(path) {
         return true;
     }
-    let table = files::read(path).ok().and_then(|text| text.parse::<toml::Table>().ok());
+    let table = files::read_document(path).ok().and_then(|text| text.parse::<toml::Table>().ok());
     table.is_some_and(|table| table.contains_key("nodes") || table.contains_key("group"))
 }
 

@@ -104,7 +104,8 @@ impl ClusterArgs {
                 "describe the new version in its table [nodes.upgrade]",
             ));
         } else {
-            let text = files::read(name).map_err(|error| Error::unreadable(name, &error))?;
+            let text =
+                files::read_document(name).map_err(|error| Error::unreadable(name, &error))?;
             Cluster::from_text_with(name, &text, images)?
         };
         if self.rollback {
@@ -186,5 +187,5 @@ pub(crate) fn read_cluster(path: &Path, output: &Output) -> Result<Cluster, Erro
 /// Whether a file describes a cluster rather than a scenario.
 pub(crate) fn is_cluster_file(path: &Path) -> bool {
     ComposeFiles::is_meant_by(path)
-        || files::read_lossy(path).is_ok_and(|text| Cluster::is_meant_by(&text))
+        || files::skim_document(path).is_ok_and(|text| Cluster::is_meant_by(&text))
 }

@@ -158,7 +158,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
         anomalies: page.anomalies.clone(),
         leases: leases(history),
         operations: columns,
-        texts: texts.all,
+        texts: texts.into_list(),
         client_names: history.header().client_names().cloned(),
         faults,
         notes,

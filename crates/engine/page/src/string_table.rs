@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
-#[derive(Debug, Default, Serialize)]
-#[serde(transparent)]
+/// It serializes as the list of its strings.
+#[derive(Debug, Default)]
 pub(crate) struct StringTable {
-    pub(crate) all: Vec<String>,
-    #[serde(skip)]
     indexes: BTreeMap<String, u32>,
 }
 
@@ -17,9 +15,24 @@ impl StringTable {
         if let Some(index) = self.indexes.get(text) {
             return *index;
         }
-        let index = self.all.len() as u32;
-        self.all.push(text.to_owned());
+        let index = self.indexes.len() as u32;
         self.indexes.insert(text.to_owned(), index);
         index
     }
+
+    pub(crate) fn into_list(self) -> Vec<String> {
+        by_index(self.indexes.into_iter())
+    }
+}
+
+impl Serialize for StringTable {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        by_index(self.indexes.iter().map(|(text, index)| (text, *index))).serialize(serializer)
+    }
+}
+
+fn by_index<T>(texts: impl Iterator<Item = (T, u32)>) -> Vec<T> {
+    let mut texts = Vec::from_iter(texts);
+    texts.sort_unstable_by_key(|(_, index)| *index);
+    texts.into_iter().map(|(text, _)| text).collect()
 }

@@ -224,7 +224,7 @@ impl Scenario {
                     _ => ScenarioError::Unreadable { file, reason },
                 }
             };
-            let text = files::read(Path::new(name)).map_err(unreadable)?;
+            let text = files::read_document(Path::new(name)).map_err(unreadable)?;
             if text.lines().any(|line| line == "[expected]") {
                 return Err(ScenarioError::Repro { file: name.to_owned() });
             }

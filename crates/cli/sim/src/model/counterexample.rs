@@ -66,7 +66,7 @@ impl CounterexampleFile {
             toml::from_str::<toml::Table>(text)
                 .is_ok_and(|table| table.contains_key("model") || table.contains_key("steps"))
         };
-        let Some(text) = files::read(file).ok().filter(is_ours) else { return Ok(None) };
+        let Some(text) = files::read_document(file).ok().filter(is_ours) else { return Ok(None) };
         let name = file.display().to_string();
         let mut trail: Self = document::read(&name, &text)?;
         if trail.format == 1 {

@@ -134,7 +134,7 @@ fn of_sides(sides: &[Side<'_>], shared: usize) -> Diagram {
     let mut texts = StringTable::default();
     let runs = sides.iter().map(|side| of_side(side, shared, &nodes, &mut texts)).collect();
     let lanes = nodes.iter().filter_map(name).collect();
-    Diagram { lanes, texts: texts.all, runs, parting: None }
+    Diagram { lanes, texts: texts.into_list(), runs, parting: None }
 }
 
 fn of_side(side: &Side<'_>, shared: usize, nodes: &[u32], texts: &mut StringTable) -> Run {

@@ -22,7 +22,7 @@ use crate::campaign::{
     Expected, Failure, FailureKind, Found, Happening, Investigation, Outcome, Program,
     ShrinkLimits, Shrunk, shrink_schedule,
 };
-use crate::{TraceHash, WorldTime, trace};
+use crate::{TraceHash, WorldTime};
 
 /// The files of a failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -255,9 +255,8 @@ fn write_records<S: Schedule>(
     let mut operations = Vec::new();
     history_of(outcome).write(&mut operations)?;
     files::write(&artifacts.history, &operations)?;
-    let lines: String =
-        trace::to_lines(&outcome.trace).iter().map(|it| format!("{it}\n")).collect();
-    files::write(&artifacts.trace, lines.as_bytes())?;
+    let lines = outcome.trace.iter().map(|event| json!(event).to_string());
+    files::write_lines(&artifacts.trace, lines)?;
     outcome
         .files
         .iter()

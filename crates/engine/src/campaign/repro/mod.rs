@@ -87,7 +87,7 @@ impl ScheduleHead {
 impl Head {
     /// Reads the head of a file; `None` if it is not a repro file.
     pub fn read(path: &Path) -> Option<Head> {
-        document::read("", &files::read_lossy(path).ok()?).ok()
+        document::read("", &files::skim_document(path).ok()?).ok()
     }
 }
 
@@ -157,7 +157,10 @@ impl ReproError {
         match self {
             // The refusal of an encoding has its own remedy.
             ReproError::Unreadable { file, source }
-                if source.kind() == io::ErrorKind::InvalidData =>
+                if matches!(
+                    source.kind(),
+                    io::ErrorKind::InvalidData | io::ErrorKind::FileTooLarge
+                ) =>
             {
                 quorate_base::Error::unreadable(Path::new(file), source)
             }
@@ -235,7 +238,7 @@ fn recorded_to_text(recorded: &toml::Table) -> String {
 /// remedy.
 pub fn load<S: Store + DeserializeOwned>(path: &Path) -> Result<(S, Expected), ReproError> {
     let file = path.display().to_string();
-    match files::read(path) {
+    match files::read_document(path) {
         Ok(text) => Ok(decode_at(path, &text)?),
         Err(source) => Err(ReproError::Unreadable { file, source }),
     }

@@ -15,7 +15,10 @@ pub(super) fn check_workload(spec: &Spec) -> Result<(), Misfit> {
     let what = format!("{} operations per client are not possible", workload.operations);
     let operations = Within::exactly(workload.operations);
     check_range("workload.operations", operations, 1..=MAX_OPERATIONS, what)?;
-    let what = "operations on two keys and on ranges need at least two of them";
+    let what = match workload.keys.most > MAX_KEYS {
+        true => "on so many keys, clients would never meet",
+        false => "operations on two keys and on ranges need at least two of them",
+    };
     check_range("workload.keys", workload.keys, 2..=MAX_KEYS, what)?;
     if workload.weights.all().iter().all(|(_, weight, _)| *weight == 0) {
         let what = "all weights are 0, so there is nothing to do";

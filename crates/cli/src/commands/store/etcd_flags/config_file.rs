@@ -11,6 +11,9 @@ use serde_json::{Map, Value};
 
 use super::table::{self, Handling};
 
+/// The parser's time grows with the square of their nesting.
+const MAX_BRACKETS: usize = 1_000;
+
 /// A number for a flag with one of these endings is a duration in nanoseconds.
 const DURATION_SUFFIXES: &[&str] = &[
     "-notify-interval",
@@ -51,7 +54,10 @@ pub(super) fn read(file: &Path) -> Result<FileSettings, Error> {
     let wrong = |what: String| {
         Error::with_remedy(in_file(&what), "write it as etcd's: 'name: value' on each line")
     };
-    let text = files::read(file).map_err(|error| Error::unreadable(file, &error))?;
+    let text = files::read_document(file).map_err(|error| Error::unreadable(file, &error))?;
+    if text.matches(['[', '{']).count() > MAX_BRACKETS {
+        return Err(wrong(format!("it opens more than {MAX_BRACKETS} brackets")));
+    }
     // YAML takes these characters for letters, and so would start another server than was meant.
     for (line, number) in text.lines().zip(1..) {
         if let Some(found) = Lookalike::as_syntax(line) {

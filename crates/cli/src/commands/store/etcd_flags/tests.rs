@@ -166,6 +166,14 @@ peer-transport-security:
 }
 
 #[test]
+fn a_config_file_beyond_its_limits_is_refused() {
+    let error = read_file(&format!("name: {}", "[".repeat(25_000))).expect_err("it is nested");
+    assert!(error.what.contains("1000 brackets"), "{error}");
+    let error = config_file::read(Path::new("/dev/zero")).expect_err("it has no end");
+    assert!(error.what.contains("64 MiB"), "{error}");
+}
+
+#[test]
 fn a_misspelt_setting_is_answered_with_the_right_one() {
     let environment = |name: &str| [(name.to_owned(), OsString::from("50"))];
     let serve = read([], environment("ETCD_HEARTBEAT_INTERVALL")).expect("it is a warning");

@@ -112,6 +112,22 @@ fn a_folder_after_the_option_gdb_is_not_taken_for_a_process() {
 }
 
 #[test]
+fn an_archive_or_a_repro_file_beyond_its_limit_is_refused_before_it_is_read() {
+    let folder = require!(folder_with(PARROT));
+    for (size, limit) in [(1 << 30, "256 MiB"), (1 << 40, "64 GiB")] {
+        let mut header = tar::Header::new_gnu();
+        header.set_path("manifest.json").expect("a name");
+        header.set_size(size);
+        header.set_cksum();
+        fs::write(folder.join("huge.tar"), header.as_bytes()).expect("a file");
+        let said = folder.run("replay huge.tar").expect_refusal().stderr;
+        assert!(said.contains(limit), "{said}");
+    }
+    let said = folder.run("replay /dev/zero").expect_refusal().stderr;
+    assert!(said.contains("64 MiB"), "{said}");
+}
+
+#[test]
 fn an_archive_is_refused_wherever_it_is_cut() {
     let folder = require!(folder_with(PARROT));
     folder.write("word", "BUG\n");

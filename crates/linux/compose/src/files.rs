@@ -38,7 +38,7 @@ impl Context {
         if metadata.len() > MAX_BYTES as u64 {
             return Err(refuse(&format!("is larger than {} MiB", MAX_BYTES >> 20), "split it"));
         }
-        let text = quorate_base::files::read(path).map_err(unreadable)?;
+        let text = quorate_base::files::read_document(path).map_err(unreadable)?;
         self.budget.spend(text.len(), place)?;
         let path = absolute(path);
         if !self.files.contains(&path) {

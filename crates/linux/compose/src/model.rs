@@ -113,6 +113,9 @@ pub struct Service {
     /// Where its name is.
     #[serde(skip)]
     pub place: Place,
+    /// Keys such as `labels`, with their values as JSON. Compose replaces a container if they change.
+    #[serde(skip)]
+    pub unsimulated: BTreeMap<String, String>,
     #[serde(skip)]
     pub(crate) definition: Node,
 }

@@ -46,6 +46,9 @@ pub struct Entry {
     pub inode: u64,
     /// How many entries have that number.
     pub links: u32,
+    /// Its attribute `security.capability`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capabilities: Option<Vec<u8>>,
 }
 
 /// The type of a file.

@@ -18,6 +18,7 @@ use crate::index::create_file;
 use crate::limits::{LimitedReader, MAX_BYTES, MAX_HEADER_BYTES, Usage};
 
 const CHANGES: &str = "changes.json";
+const CAPABILITIES_RECORD: &[u8] = b"SCHILY.xattr.security.capability";
 const WHITEOUT_PREFIX: &[u8] = b".wh.";
 const OPAQUE_WHITEOUT: &[u8] = b".wh..wh..opq";
 /// The padding of a last file and the two blocks that end a tar. `umoci insert` omits them.
@@ -71,7 +72,12 @@ pub(crate) fn unpack(blob: impl BufRead, diff_id: &Digest, folder: &Path) -> io:
         if member.header().entry_type() == EntryType::XGlobalHeader {
             continue;
         }
-        let change = change_of(&member)?;
+        let mut change = change_of(&member)?;
+        if let Action::Add(entry) = &mut change.action {
+            let mut records = member.pax_extensions()?.into_iter().flatten().flatten();
+            let record = records.find(|it| it.key_bytes() == CAPABILITIES_RECORD);
+            entry.capabilities = record.map(|it| it.value_bytes().to_vec());
+        }
         if let Action::Add(Entry { kind: EntryKind::File(len), .. }) = change.action {
             let mut file = create_file(&contents(folder, changes.len()))?;
             if io::copy(&mut member, &mut file)? != len {
@@ -133,6 +139,7 @@ fn entry_of(header: &tar::Header, kind: EntryKind) -> Entry {
         modified: header.mtime().unwrap_or(0).min(u32::MAX.into()),
         inode: 0,
         links: 1,
+        capabilities: None,
     }
 }
 

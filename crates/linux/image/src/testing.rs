@@ -23,6 +23,7 @@ struct Member {
     path: PathBuf,
     target: Option<PathBuf>,
     contents: Vec<u8>,
+    capabilities: Option<Vec<u8>>,
 }
 
 impl TestImage {
@@ -53,7 +54,13 @@ impl TestImage {
         header.set_entry_type(kind);
         header.set_mode(mode);
         let path = Path::new(".").join(path.as_ref().strip_prefix("/").unwrap_or(path.as_ref()));
-        self.members.push(Member { header, path, target: None, contents: Vec::new() });
+        self.members.push(Member {
+            header,
+            path,
+            target: None,
+            contents: Vec::new(),
+            capabilities: None,
+        });
         self.owned_by(0, 0)
     }
 
@@ -63,6 +70,12 @@ impl TestImage {
             it.header.set_uid(user.into());
             it.header.set_gid(group.into());
         })
+    }
+
+    /// Gives the last entry these effective capabilities, as `setcap` does.
+    pub fn with_capabilities(self, set: u32) -> Self {
+        let words = [0x0200_0001, set, 0, 0, 0];
+        self.with_last(|it| it.capabilities = Some(words.map(u32::to_le_bytes).concat()))
     }
 
     /// A program of this machine at the same path, with its libraries.
@@ -143,7 +156,10 @@ pub fn write_index(layout: &Path, tagged: &[(&str, Value)]) {
 
 fn tar_of(members: Vec<Member>) -> io::Result<Vec<u8>> {
     let mut tar = tar::Builder::new(Vec::new());
-    for Member { mut header, path, target, contents } in members {
+    for Member { mut header, path, target, contents, capabilities } in members {
+        if let Some(value) = capabilities {
+            tar.append_pax_extensions([("SCHILY.xattr.security.capability", &value[..])])?;
+        }
         header.set_size(contents.len() as u64);
         match target {
             Some(target) => tar.append_link(&mut header, path, target)?,

@@ -17,6 +17,7 @@ const IMPLIED_FOLDER: Entry = Entry {
     modified: 0,
     inode: 1,
     links: 1,
+    capabilities: None,
 };
 
 pub(crate) struct Tree {

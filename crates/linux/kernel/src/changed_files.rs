@@ -32,6 +32,7 @@ pub struct ChangedFiles {
     pub(crate) origins: BTreeMap<PathBuf, Option<PathBuf>>,
     /// The host's files that have names to which no path has led, by their devices and inodes.
     pub(crate) hard_links: BTreeMap<(u64, u64), FileVersion>,
+    pub(crate) by_age: Vec<PathBuf>,
 }
 
 /// What a path names. Owners and times are left out.
@@ -69,6 +70,11 @@ impl ChangedFiles {
     /// are the folder and the files in it that the run has used; [`Self::get`] knows the others too.
     pub fn paths(&self) -> impl Iterator<Item = &Path> {
         self.changes.keys().map(PathBuf::as_path)
+    }
+
+    /// The files that have got a new time of modification, with the oldest first.
+    pub fn by_age(&self) -> &[PathBuf] {
+        &self.by_age
     }
 
     /// What the machine has at any path, changed or not.

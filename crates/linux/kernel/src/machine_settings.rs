@@ -233,6 +233,9 @@ pub struct ComputingThreads {
     /// Each has this many native turns first, in which an interpreter can start at full speed.
     #[serde(default)]
     pub after_turns: u64,
+    /// Whether they compute at a real processor's speed for their first seconds, which is costly.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_pace: bool,
 }
 
 impl ComputingThreads {

@@ -21,6 +21,10 @@ pub struct ClusterFindings {
     pub restarted_services: RunCounts,
     /// Those that have no sign of their health, each with what it does.
     pub unchecked_services: RunCounts,
+    /// Those without a policy that could not start while a peer was down.
+    pub(crate) services_needing_peers: RunCounts,
+    /// The processes that have exited with 0 while they listened to other machines, and were not missed.
+    pub(crate) ended_listeners: RunCounts,
     /// The runs in which all commands have succeeded without ever serving, as a test does.
     pub(crate) runs_without_server: u64,
     /// Whether a run has gathered the rest.
@@ -172,6 +176,8 @@ impl Findings for ClusterFindings {
     fn merge(&mut self, other: Self) {
         self.restarted_services.merge(other.restarted_services);
         self.unchecked_services.merge(other.unchecked_services);
+        self.services_needing_peers.merge(other.services_needing_peers);
+        self.ended_listeners.merge(other.ended_listeners);
         add(&mut self.runs_without_server, other.runs_without_server);
         self.has_judged_errors |= other.has_judged_errors;
         self.has_planned_faults |= other.has_planned_faults;

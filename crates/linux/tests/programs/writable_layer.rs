@@ -18,6 +18,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         each_machine_has_a_layer_of_its_own_that_outlives_a_loss_of_power,
         the_layer_is_the_same_at_both_paths_of_the_project,
         links_lead_from_the_host_into_the_layer_and_back,
+        a_file_of_the_host_keeps_its_hard_links_and_takes_no_space,
         only_root_writes_to_the_layer_above_the_system,
         a_lock_below_the_layer_stays_with_the_parent_of_its_taker,
         an_interpreter_may_lie_below_the_layer_in_a_temporary_folder,
@@ -113,4 +114,11 @@ fn an_interpreter_may_lie_below_the_layer_in_a_temporary_folder() {
     let shell = tools.path().join("shell").display().to_string();
     let folder = folder_made_by(&format!("printf '#!{shell}\\necho $0' >run; chmod +x run"));
     assert_eq!(printed(&folder, "", "./run"), ["./run"]);
+}
+
+fn a_file_of_the_host_keeps_its_hard_links_and_takes_no_space() {
+    let folder = folder_made_by("truncate -s 3M one; ln one two");
+    let text = "length = '1ms'\nsetup = 'echo end >>one && tail -c 4 two'\n[faults]\n\
+        [nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\ndisk_size = '1MiB'";
+    assert_eq!(printed_by_cluster(folder.path(), text), ["end"]);
 }

@@ -2,6 +2,7 @@
 
 mod answers;
 mod control;
+mod doubts;
 mod panics;
 
 use crate::common::{Run, Workdir};

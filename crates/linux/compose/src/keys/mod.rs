@@ -5,6 +5,8 @@
 
 mod table;
 
+use std::collections::BTreeMap;
+
 use self::table::{SECTIONS, Section, Treatment, USUAL_VALUES};
 use crate::files::Context;
 use crate::problem::{Problem, Result, suggest};
@@ -45,6 +47,20 @@ pub(crate) fn report_unsimulated(
         }
         Ok(false)
     })
+}
+
+/// The keys of a service that no program of a run can see, with their values as JSON.
+pub(crate) fn unsimulated_in_service(definition: &Node) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::new();
+    _ = walk(definition, "services.*", &mut |entry, path, section| {
+        let treatment = treatment(section, &entry.key);
+        if matches!(treatment, Some(Treatment::NoEffect | Treatment::Warned(_))) {
+            all.insert(join(path, &entry.key), serde_json::json!(entry.node).to_string());
+        }
+        // Compose leaves `build` out of a service's hash.
+        Ok(matches!(treatment, Some(Treatment::Read)) && entry.key != "build")
+    });
+    all
 }
 
 /// Other extensions are ignored, so a misspelling of ours would lose all its settings unnoticed.

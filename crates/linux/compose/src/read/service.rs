@@ -60,6 +60,7 @@ fn service(reader: &mut Reader<'_>, entry: &Entry) -> Result<Service> {
         platform: node.text_at("platform")?,
         pull_policy: node.text_at("pull_policy")?,
         replicas: replicas(node)?,
+        unsimulated: keys::unsimulated_in_service(node),
         has_update_config: node.at("deploy.update_config").is_some(),
         entrypoint: node.optional("entrypoint", |node| words::command(node, reader.context))?,
         command: node.optional("command", |node| words::command(node, reader.context))?,

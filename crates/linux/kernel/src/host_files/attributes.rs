@@ -51,7 +51,7 @@ impl Attributes {
             inode: entry.inode,
             mode: format | entry.mode,
             owner: entry.user,
-            links: 1,
+            links: entry.links,
             len,
             modified: [entry.modified as i64, 0],
             rights: 0,

@@ -63,6 +63,25 @@ pub(crate) struct Capabilities {
     pub(crate) has_no_new_privileges: bool,
 }
 
+/// What a program's file grants.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FileCapabilities {
+    permitted: CapabilitySet,
+    inheritable: CapabilitySet,
+    is_effective: bool,
+}
+
+impl FileCapabilities {
+    /// Reads Linux's `vfs_cap_data`: a word of flags, and then the halves of the two sets in turn.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<FileCapabilities> {
+        let word =
+            |at: usize| Some(u64::from(u32::from_le_bytes(*bytes.get(4 * at..)?.first_chunk()?)));
+        let set = |at: usize| Some(word(at)? | word(at + 2).unwrap_or(0) << 32);
+        let is_effective = word(0)? & 1 != 0;
+        Some(FileCapabilities { permitted: set(1)?, inheritable: set(2)?, is_effective })
+    }
+}
+
 /// Which of the user ids of a process are root's.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RootIds {
@@ -180,18 +199,27 @@ impl Capabilities {
         }
     }
 
-    /// What a new program gets. No file has capabilities of its own.
-    pub(super) fn exec(&mut self, root: RootIds, changes_ids: bool) {
-        let is_root = root.any && self.secure_bits & NO_ROOT == 0;
-        let mut granted = if is_root { self.bounding | self.inheritable } else { 0 };
+    /// What a new program gets.
+    pub(super) fn exec(
+        &mut self,
+        root: RootIds,
+        changes_ids: bool,
+        file: Option<FileCapabilities>,
+    ) {
+        if changes_ids || file.is_some() {
+            self.ambient = 0;
+        }
+        let file = file.unwrap_or_default();
+        let mut granted = match root.any && self.secure_bits & NO_ROOT == 0 {
+            true => self.bounding | self.inheritable,
+            false => file.permitted & self.bounding | file.inheritable & self.inheritable,
+        };
         if self.has_no_new_privileges {
             granted &= self.permitted;
         }
-        if changes_ids {
-            self.ambient = 0;
-        }
         self.permitted = granted | self.ambient;
-        self.effective = if root.effective { self.permitted } else { self.ambient };
+        let is_effective = root.effective || file.is_effective;
+        self.effective = if is_effective { self.permitted } else { self.ambient };
         self.secure_bits &= !KEEP_CAPS;
     }
 }

@@ -5,7 +5,7 @@
 
 use nix::errno::Errno;
 
-use super::capabilities::{self, Capabilities, CapabilitySet, RootIds};
+use super::capabilities::{self, Capabilities, CapabilitySet, FileCapabilities, RootIds};
 use crate::container::Identity;
 use crate::machine_settings::User;
 
@@ -23,11 +23,12 @@ pub(crate) struct Credentials {
     pub(crate) capabilities: Capabilities,
 }
 
-/// The owner and the group of a program, if its mode says that it runs as them.
+/// The owner and the group of a program, if its mode says that it runs as them, and its capabilities.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ProgramIds {
     pub(crate) user: Option<u32>,
     pub(crate) group: Option<u32>,
+    pub(crate) capabilities: Option<FileCapabilities>,
 }
 
 /// The ids of either kind. An argument of `None` leaves an id as it is.
@@ -86,7 +87,7 @@ impl Credentials {
             let own = own.filter(|_| !self.capabilities.has_no_new_privileges);
             *ids = Ids { real: ids.real, ..Ids::all(own.unwrap_or(ids.effective)) };
         }
-        self.capabilities.exec(self.user.of_root(), self.is_set_id());
+        self.capabilities.exec(self.user.of_root(), self.is_set_id(), program.capabilities);
     }
 }
 

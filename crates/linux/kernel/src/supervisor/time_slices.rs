@@ -51,6 +51,8 @@ const GROWTH: u64 = 32;
 /// before somebody's timeout. After that the loop probably hangs.
 const PLATEAU: Nanos = Nanos::from_millis(8);
 const PLATEAU_LENGTH: Nanos = Nanos::from_secs(20);
+/// For threads that keep pace, the growth begins only after this time.
+const PACED_TIME: Nanos = Nanos::from_secs(3);
 const MAX_SLICE_TIME: Nanos = Nanos::from_secs(1);
 /// A loop is known by the pieces of code of this size in which it was preempted.
 const PLACE_BYTES: u64 = 32;
@@ -234,7 +236,8 @@ impl TimeSlices {
             Some(Pause::InLoop(SLICE_TIME))
         } else if thread.is_planned || loops.places.contains(&place) {
             thread.turns_away = 0;
-            Some(Pause::InLoop(space.next_slice_time(kernel.now())))
+            let keeps_pace = kernel.world.config.computing_threads.iter().any(|it| it.keeps_pace);
+            Some(Pause::InLoop(space.next_slice_time(kernel.now(), keeps_pace)))
         } else {
             thread.turns_away += TURNS_PER_SLICE;
             Some(Pause::InLoop(SLICE_TIME))
@@ -285,13 +288,14 @@ impl Space {
         self.command.get_or_insert_with(read)
     }
 
-    fn next_slice_time(&mut self, now: WorldTime) -> Nanos {
+    fn next_slice_time(&mut self, now: WorldTime, keeps_pace: bool) -> Nanos {
         // The growth goes back while no loop runs, so a stall does not undo all of it.
         let idle = now.since(self.computes_until).as_nanos();
         let computed = self.computed.as_nanos().saturating_sub(idle);
         let early = Nanos::from_nanos(computed / GROWTH).clamp(SLICE_TIME, PLATEAU);
         let late = Nanos::from_nanos(computed.saturating_sub(PLATEAU_LENGTH.as_nanos()) / GROWTH);
-        let time = late.clamp(early, MAX_SLICE_TIME);
+        let is_paced = keeps_pace && computed < PACED_TIME.as_nanos();
+        let time = if is_paced { SLICE_TIME } else { late.clamp(early, MAX_SLICE_TIME) };
         // The slices of several threads overlap.
         let added = (now + time).since(self.computes_until.max(now));
         self.computed = Nanos::from_nanos(computed) + added;
@@ -307,6 +311,7 @@ fn kind_of(kernel: &Kernel, id: ThreadId, tracee: &Tracee) -> ComputingThreads {
         program: kernel.processes[kernel.processes[id].process].name.clone(),
         name: (!is_go).then(|| name_of(kernel, id, tracee)),
         after_turns: 0,
+        keeps_pace: false,
     }
 }
 

@@ -25,7 +25,9 @@ use super::{CONTENTS, GZIP_MAGIC, LIBRARIES, MANIFEST, REPRO};
 use crate::plan::{Plan, Project};
 
 const BLOCK_BYTES: usize = 512;
-const MAX_TEXT_BYTES: u64 = 256 << 20;
+/// Of all members together. An image has the same limit.
+const MAX_GIB: u64 = 64;
+const MAX_TEXT_MIB: u64 = 256;
 /// The largest has 60 kB.
 const MAX_LIBRARY_BYTES: u64 = 4 << 20;
 
@@ -118,11 +120,23 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<Extracted> {
         if is_compressed { Box::new(GzDecoder::new(file)) } else { Box::new(file) };
     let mut tar = tar::Archive::new(stream.chain(CutShort));
     let mut members = tar.entries()?;
+    let mut bytes: u64 = 0;
     let mut next = |name: &Path| match members.next().transpose()? {
-        Some(member) if member.path()? == name => Ok(member),
+        Some(member) if member.size() > (MAX_GIB << 30) - bytes => {
+            Err(io::Error::other(format!("it unpacks to more than the limit of {MAX_GIB} GiB")))
+        }
+        Some(member) if member.path()? == name => {
+            bytes += member.size();
+            Ok(member)
+        }
         _ => Err(io::Error::other(format!("it lacks {}", name.display()))),
     };
-    let mut text_of = |name: &str| io::read_to_string(next(name.as_ref())?.take(MAX_TEXT_BYTES));
+    let mut text_of = |name: &str| match next(name.as_ref())? {
+        member if member.size() > MAX_TEXT_MIB << 20 => {
+            Err(io::Error::other(format!("its {name} exceeds the limit of {MAX_TEXT_MIB} MiB")))
+        }
+        member => io::read_to_string(member),
+    };
     let (manifest, repro) = (parse(&text_of(MANIFEST)?)?, text_of(REPRO)?);
     let mut host = extract_host(&manifest, folder, &mut next)?;
     let mut images = Vec::new();

@@ -7,12 +7,16 @@ use std::collections::BTreeMap;
 
 use quorate_base::counts::{count, plural};
 use quorate_engine::campaign::Standing;
+use quorate_engine::campaign::doubt::{ENDED, NEEDS_PEER};
 
 use super::doubts::{Doubt, doubts, list};
 use super::{Statement, listed};
 use crate::anomalies::NEVER_ACCEPTED;
 use crate::findings::{ClusterFindings, ReplyCounts, request_in};
 
+const STARTED_WITHOUT_PEER: &str =
+    "could not start while a peer was down, and has no `restart` policy that would try again";
+const ENDED_UNMISSED: &str = "exited with 0 while it listened, and may have been a server";
 /// A request that is made only after a fault, such as a retry, may fail a few times by chance.
 const MIN_ERRORS_UNDER_FAULTS: u64 = 5;
 
@@ -50,6 +54,20 @@ pub(super) fn statements(
         count: runs,
     });
     statements.extend(doubts(NEVER_ACCEPTED, ports.collect(), findings, is_verbose));
+    // A helper ends in every run, and a server only when something goes wrong.
+    let mut listeners = BTreeMap::clone(&findings.ended_listeners);
+    listeners.retain(|_, count| *count <= runs / 2);
+    for (heading, kind, runs_by_name) in [
+        (STARTED_WITHOUT_PEER, NEEDS_PEER, &*findings.services_needing_peers),
+        (ENDED_UNMISSED, ENDED, &listeners),
+    ] {
+        let all = runs_by_name.iter().map(|(name, runs)| Doubt {
+            name: format!("{kind}:{name}"),
+            text: format!("{name} in {}", plural(*runs, "run")),
+            count: *runs,
+        });
+        statements.extend(doubts(heading, all.collect(), findings, is_verbose));
+    }
     let mut shapes = BTreeMap::<Errors, Vec<Doubt>>::new();
     for (shape, counts) in &findings.replies {
         if let Some(kind) = Errors::of(counts) {

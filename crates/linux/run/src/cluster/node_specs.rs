@@ -120,6 +120,8 @@ pub(crate) struct NodeContainer {
     pub(crate) image: Option<ImageRef>,
     pub(crate) container: ContainerPlan,
     pub(crate) service: Option<ServicePlan>,
+    /// The keys of its service that only an upgrade looks at.
+    pub(crate) unsimulated: BTreeMap<String, String>,
 }
 
 /// What differs for one node.
@@ -158,7 +160,7 @@ impl NodeContainer {
             });
             (it.image.as_ref().map(|image| &image.digest), &it.container, service)
         });
-        own == others
+        own == others && self.unsimulated == other.unsimulated
     }
 }
 

@@ -28,7 +28,7 @@ pub struct Machines {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_host_on_disk: bool,
     #[serde(default, skip_serializing_if = "User::is_default")]
-    pub(crate) user: User,
+    pub user: User,
     /// Whether the threads of Java and Python can stall in their own code.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hooks: bool,

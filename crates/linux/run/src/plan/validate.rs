@@ -10,6 +10,8 @@ use crate::workloads::test_template::CommandKind;
 
 const MAX_PARALLEL: u32 = 64;
 const MAX_STALL: Nanos = Nanos::from_secs(1 << 20);
+/// A cluster file allows a day, to which stalls and further futures add.
+const MAX_PHASE: Nanos = Nanos::from_secs(365 * 24 * 3600);
 
 impl NodePlan {
     fn is_consistent(&self) -> bool {
@@ -119,6 +121,9 @@ impl Plan {
         if drawn.chain(self.threads.stalls.iter().map(|it| it.lasts)).any(|lasts| lasts > MAX_STALL)
         {
             return mistake(&format!("a stall is longer than {MAX_STALL}"));
+        }
+        if self.world.fault_time.max(self.settling.time).max(self.clients.warm_up) > MAX_PHASE {
+            return mistake("the faults, the warm-up or the settling last for more than a year");
         }
         if !self.project.host.locate(self.project.directory.clone()).is_dir() {
             let folder = self.project.directory.display();

@@ -310,6 +310,7 @@ impl Phases {
 
     fn begin_check(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         parts.nodes.require_servers(cx)?;
+        parts.nodes.note_ended_listeners(cx);
         let Some(command) = &cx.plan.criteria.check else { return self.finish(cx, parts) };
         *cx.phase = Phase::Check;
         cx.kernel.end_confinement(cx.plan.machine_of_checks());

@@ -19,6 +19,7 @@ pub(super) fn tests() -> Vec<Trial> {
         services_without_a_sign_of_health_are_listed,
         a_slow_disk_does_not_use_up_the_retries,
         replicas_are_machines_of_their_own,
+        a_long_sleep_keeps_a_container_up_for_a_longer_run,
     ]
 }
 
@@ -209,4 +210,15 @@ fn replicas_are_machines_of_their_own() {
     );
     output.dedup();
     assert_eq!(output.len(), 3, "{output:?}");
+}
+
+fn a_long_sleep_keeps_a_container_up_for_a_longer_run() {
+    let text = |command: &str| {
+        format!(
+            "services: {{box: {{command: {command}}}}}
+x-quorate: {{length: 100ms, settle: 30m, faults: {{}}, leave_out: [stall]}}"
+        )
+    };
+    assert_eq!(output_of(&text("sh -c 'echo up; exec sleep 999'")), ["up", "up"]);
+    assert_fails(&text("sleep 99"), &["box has ended with exit code 0"]);
 }

@@ -20,6 +20,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_root_runs_scripts_and_programs_wherever_they_lie,
         a_script_in_a_root_takes_many_arguments,
         a_root_says_why_a_command_cannot_start,
+        a_root_keeps_the_capabilities_and_the_hard_links_of_its_files,
         runs_on_one_root_overlap_and_go_on_from_checkpoints,
         assertions_are_heard_from_a_root_that_cannot_be_written,
     ];
@@ -195,4 +196,17 @@ fn assertions_are_heard_from_a_root_that_cannot_be_written() {
         let message = outcome.failure.unwrap().message;
         assert!(message.contains("heard") && !message.contains("exit code"), "{message}");
     }
+}
+
+fn a_root_keeps_the_capabilities_and_the_hard_links_of_its_files() {
+    const DAC_OVERRIDE: u32 = 1 << 1;
+    let image = with_tools()
+        .program("/bin/own-cat", "/bin/cat")
+        .with_capabilities(DAC_OVERRIDE)
+        .file("/secret", 0o600, "seen\n")
+        .file("/one", 0o666, "")
+        .hard_link("/two", "/one");
+    let folder = project_with(&image, "");
+    let script = "exec 2>/dev/null; echo linked >/one; cat /two /secret; own-cat /secret; true";
+    assert_eq!(printed(&folder, "image: ./image, user: '7'", script), ["linked", "seen"]);
 }

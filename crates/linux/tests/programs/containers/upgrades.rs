@@ -31,6 +31,7 @@ pub(super) fn tests() -> Vec<Trial> {
         faults_interrupt_the_migration_of_an_upgrade,
         the_name_of_an_added_service_resolves_only_after_its_upgrade,
         a_saved_image_that_both_versions_use_instead_of_their_builds_is_named,
+        a_service_with_other_labels_is_replaced,
         what_cannot_be_upgraded_is_refused,
         a_cluster_file_upgrades_its_image_node_by_node,
         a_cluster_file_can_ask_to_be_recreated,
@@ -371,4 +372,12 @@ fn a_cluster_file_can_ask_to_be_recreated() {
             output_of(&Cluster::from_text(&folder.path().join("cluster.toml"), &text).unwrap());
         assert!(output.contains(expected), "{output}");
     }
+}
+
+fn a_service_with_other_labels_is_replaced() {
+    let folder = folder();
+    let version =
+        |label: u32| format!("{{app: {}}}", service("app", &format!("labels: [v={label}]")));
+    let output = output_of(&upgrade_in(folder.path(), &version(1), &version(2)).unwrap());
+    assert!(output.contains("app stops, app starts"), "{output}");
 }

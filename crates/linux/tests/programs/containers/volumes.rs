@@ -149,7 +149,9 @@ fn a_volume_loses_what_was_not_synced() {
 
 fn a_volume_loses_nothing_that_a_running_container_may_have_seen() {
     let folder = folder_made_by("mkdir a");
-    for (own, other, entered) in [("v", "v:/w", "/w"), ("./a", ".:/w:ro", "/w/a")] {
+    for (own, other, entered) in
+        [("v", "v:/w", "/w"), ("./a", ".:/w:ro", "/w/a"), ("./a", ".:/w", "/w/a")]
+    {
         let loses = |script: &str| {
             let lines =
                 lines_under(ONE_LOSS, &folder, &(appender(own, "") + &spared(other, script)));

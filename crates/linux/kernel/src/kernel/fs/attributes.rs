@@ -97,6 +97,7 @@ impl Inode {
         ProgramIds {
             user: has(S_ISUID).then_some(self.user),
             group: has(S_ISGID).then_some(self.group),
+            capabilities: self.capabilities(),
         }
     }
 

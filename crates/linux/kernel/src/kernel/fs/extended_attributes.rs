@@ -6,8 +6,7 @@
 //!
 //! # Limits
 //!
-//! Attributes are only stored, so `security.capability` grants nothing. A file can have 128 KiB of
-//! them, far more than on ext4, and they do not count towards `disk_size`.
+//! A file can have 128 KiB of them, far more than on ext4, and they do not count towards `disk_size`.
 
 use std::sync::Arc;
 
@@ -17,11 +16,12 @@ use nix::libc::{IN_ATTRIB, S_IFDIR, S_IFREG, S_ISVTX, XATTR_CREATE, XATTR_REPLAC
 use super::inode::{Inode, InodeId};
 use super::permissions::{Actor, READ, WRITE};
 use super::tree::Tree;
-use crate::kernel::capabilities::{SETFCAP, SYS_ADMIN};
+use crate::kernel::capabilities::{FileCapabilities, SETFCAP, SYS_ADMIN};
 
 /// For all names and values of an inode. ext4 has one block, and XFS no limit. Here the largest
 /// value fits, so a program that works on either works.
 const MAX_BYTES: usize = 128 << 10;
+pub(super) const CAPABILITY: &[u8] = b"security.capability";
 const USER: &[u8] = b"user.";
 const TRUSTED: &[u8] = b"trusted.";
 const SECURITY: &[u8] = b"security.";
@@ -38,6 +38,12 @@ impl Inode {
     pub(crate) fn extended_value(&self, actor: &Actor, name: &[u8]) -> Result<Arc<[u8]>, Errno> {
         let position = self.find_extended(actor, name, READ)?.ok_or(Errno::ENODATA)?;
         Ok(Arc::clone(&self.extended[position].1))
+    }
+
+    /// Those that `setcap` has given it.
+    pub(super) fn capabilities(&self) -> Option<FileCapabilities> {
+        let (_, value) = self.extended.iter().find(|(name, _)| name == CAPABILITY)?;
+        FileCapabilities::decode(value)
     }
 
     fn find_extended(
@@ -64,7 +70,7 @@ impl Inode {
         } else if name.starts_with(TRUSTED) {
             return require(actor.has(SYS_ADMIN));
         } else if name.starts_with(SECURITY) {
-            let needed = if name == b"security.capability" { SETFCAP } else { SYS_ADMIN };
+            let needed = if name == CAPABILITY { SETFCAP } else { SYS_ADMIN };
             return require(wanted == READ || actor.has(needed));
         } else if name.starts_with(USER) {
             require(matches!(self.format(), S_IFREG | S_IFDIR))?;

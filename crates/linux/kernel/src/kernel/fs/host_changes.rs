@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::Storage;
 use super::inode::{Inode, InodeKind, SuperblockId};
+use super::layer::times_at;
 use super::mounts::Mounts;
 use super::tree::Tree;
 use crate::changed_files::{ChangedFiles, FileBytes, FileKind, FileVersion};
@@ -32,8 +33,12 @@ impl Tree {
         let Some(root) = self.imported(mounts.layer, Path::new("/")) else { return files };
         let mut versions = BTreeMap::new();
         let mut in_place = BTreeSet::new();
+        let mut times = BTreeSet::new();
         for (path, id) in self.walk(root) {
             let inode = &self[id];
+            if inode.has_new_time() {
+                times.insert((inode.times.modified, path.clone()));
+            }
             let is_in_place = !inode.was_moved()
                 && self.parent(id).is_none_or(|parent| in_place.contains(&parent));
             if is_in_place {
@@ -58,6 +63,7 @@ impl Tree {
             }
         }
         files.add(versions);
+        files.by_age = times.into_iter().map(|(_, path)| path).collect();
         files
     }
 
@@ -88,6 +94,11 @@ impl Inode {
     /// False only if it has just the entry by which it was imported.
     pub(super) fn was_moved(&self) -> bool {
         self.lower.is_none() || self.names.len() > 1 || self.last_directory.is_some()
+    }
+
+    fn has_new_time(&self) -> bool {
+        let original = self.lower.as_ref().map(|lower| times_at(lower.attributes.modified));
+        !self.is_directory() && original.is_none_or(|it| it.modified != self.times.modified)
     }
 
     /// False only if it has the bytes and the mode with which it was imported.

@@ -31,6 +31,7 @@ use rustix::fs::FileType;
 use super::Storage;
 use super::contents::Contents;
 use super::digests::Digests;
+use super::extended_attributes::CAPABILITY;
 use super::inode::{Inode, InodeId, InodeKind, LowerFile, Readers, SuperblockId, Times, Timestamp};
 use super::mounts::Mounts;
 use super::permissions::{EXECUTE, READ, WRITE};
@@ -44,6 +45,8 @@ use crate::kernel::credentials::ORDINARY;
 
 /// The time of a test's directories, and of bound ones: the year 2000, since a ZIP file takes no date before 1980.
 const DIRECTORY_SECONDS: i64 = 946_684_800;
+/// A copy of this size fits into the memory that quorate keeps free.
+const MAX_UNCHECKED_PAGES: u64 = 1 << 13;
 const COPIED_PART_BYTES: usize = 64 << 10;
 
 /// `ENFILE` stands for quorate's own lack of descriptors. No simulated machine has that error.
@@ -120,6 +123,14 @@ impl Tree {
             }
             Lower::Image(image) => inode_of_image(image, &original).ok_or(Errno::ENOENT)?,
         };
+        let identity = match &self[superblock].lower {
+            // Its own number says nothing of its other names.
+            Lower::Bound => inode
+                .host_file()
+                .filter(|it| it.attributes.links > 1)
+                .and_then(|it| Some(mounts.host.attributes(&it.real, false).ok()?.identity())),
+            _ => inode.host_file().map(|it| it.attributes.identity()),
+        };
         inode.superblock = superblock;
         inode.is_root = directory.is_none();
         inode.is_on_disk = self[superblock].medium == Medium::Disk;
@@ -128,10 +139,7 @@ impl Tree {
         if inode.is_on_disk && matches!(self[superblock].lower, Lower::Image(_)) {
             inode.readers = Readers::Simulated;
         }
-        let id = match mounts.has_host_on_disk() {
-            true => self.add_imported_name(&original, inode),
-            false => self.add_imported(&original, inode),
-        };
+        let id = self.add_imported_name(&original, inode, identity);
         if let Some((directory, name)) = directory.zip(original.file_name()) {
             self.set_entry(directory, name, Some(id));
         }
@@ -139,8 +147,14 @@ impl Tree {
     }
 
     /// Like [`Tree::add_imported`], but the hard links of a file get one inode.
-    fn add_imported_name(&mut self, original: &Path, mut inode: Inode) -> InodeId {
-        let Some(lower) = inode.host_file().filter(|it| it.attributes.links > 1) else {
+    fn add_imported_name(
+        &mut self,
+        original: &Path,
+        mut inode: Inode,
+        identity: Option<(u64, u64)>,
+    ) -> InodeId {
+        let linked = inode.host_file().filter(|it| it.attributes.links > 1);
+        let Some((lower, identity)) = linked.zip(identity) else {
             return self.add_imported(original, inode);
         };
         inode.unseen_names = lower.attributes.links - 1;
@@ -149,7 +163,6 @@ impl Tree {
             return self.add_imported(original, inode);
         }
         let superblock = inode.superblock;
-        let identity = lower.attributes.identity();
         if let Some(&id) = self[superblock].hard_links.get(&identity) {
             self[id].unseen_names = self[id].unseen_names.saturating_sub(1);
             self[superblock].imported.insert(original.into(), id);
@@ -285,7 +298,9 @@ fn inode_of_image(image: &Image, original: &Path) -> Option<Inode> {
         EntryKind::Link(target) => Ok(target.clone()),
         _ => Err(Errno::EINVAL.into()),
     });
-    Some(Inode { user: entry.user, group: entry.group, ..inode.ok()? })
+    let capabilities = entry.capabilities.iter().map(|it| (CAPABILITY.to_vec(), it[..].into()));
+    let extended = capabilities.collect();
+    Some(Inode { user: entry.user, group: entry.group, extended, ..inode.ok()? })
 }
 
 fn inode_of(
@@ -307,7 +322,7 @@ fn inode_of(
     })
 }
 
-fn times_at([seconds, nanoseconds]: [i64; 2]) -> Times {
+pub(super) fn times_at([seconds, nanoseconds]: [i64; 2]) -> Times {
     Times::all(Timestamp::from(seconds) * Timestamp::from(SECOND) + Timestamp::from(nanoseconds))
 }
 
@@ -325,7 +340,14 @@ impl Storage {
         // A loss of power may undo the cut.
         let kept_bytes = if is_on_disk { u64::MAX } else { kept_bytes }.min(lower.attributes.len);
         let blocks = kept_bytes.div_ceil(PAGE_BYTES);
-        if blocks > self.min_free_blocks(superblock) && blocks > self.free_blocks(superblock) {
+        if !matches!(self.tree[superblock].lower, Lower::Image(_)) {
+            // The user's file has its space already, so it takes none of what the disk has free.
+            if blocks > MAX_UNCHECKED_PAGES && !self.usage.has_memory_for(blocks) {
+                return Err(Errno::ENOSPC);
+            }
+            self.tree[superblock].total_blocks += blocks;
+        } else if blocks > self.min_free_blocks(superblock) && blocks > self.free_blocks(superblock)
+        {
             self.disks[self.node].was_full = true;
             return Err(Errno::ENOSPC);
         }

@@ -36,6 +36,9 @@ pub(super) struct Volumes {
     data_directories: BTreeMap<NodeId, InodeId>,
     /// The paths that any container binds, each with whether that is read-only.
     bound: BTreeSet<(PathBuf, bool)>,
+    /// The folders that a container writes to without binding what lies above them. Each has a disk of
+    /// its own, so that it loses power with that container.
+    separate: BTreeSet<PathBuf>,
     /// The roots of the disks that some of these have got.
     bound_disks: BTreeMap<PathBuf, InodeId>,
 }
@@ -48,14 +51,25 @@ struct Builder<'a> {
 
 impl Volumes {
     pub(super) fn new(config: &Config) -> Volumes {
-        let all = config.machines.iter().flat_map(volumes_of).chain(&config.later_volumes);
-        let bound = all.filter_map(|it| match &it.source {
-            VolumeSource::Bind { path } => {
-                Some((without_links(&config.host, path), it.is_read_only))
-            }
-            _ => None,
-        });
-        Volumes { bound: bound.collect(), ..Volumes::default() }
+        let mut volumes = Volumes::default();
+        let of_machines = config.machines.iter().map(|it| Vec::from_iter(volumes_of(it)));
+        for own in of_machines.chain([Vec::from_iter(&config.later_volumes)]) {
+            let bound = BTreeSet::from_iter(own.into_iter().filter_map(|it| match &it.source {
+                VolumeSource::Bind { path } => {
+                    Some((without_links(&config.host, path), it.is_read_only))
+                }
+                _ => None,
+            }));
+            let is_written = |path: &Path| bound.contains(&(path.to_owned(), false));
+            let separate = bound.iter().map(|(path, _)| path).filter(|path| {
+                is_written(path)
+                    && !path.ancestors().skip(1).any(is_written)
+                    && !config.host.locate((*path).clone()).is_file()
+            });
+            volumes.separate.extend(separate.cloned());
+            volumes.bound.extend(bound);
+        }
+        volumes
     }
 
     /// Whoever mounts a disk with such a root from now on gets a new one.
@@ -286,12 +300,14 @@ impl Builder<'_> {
             return Ok(self.add_root(Medium::Memory, InodeKind::Device(device), 0o666, [ROOT; 2]));
         }
         let path = without_links(&mounts.host, path);
-        let top = self.outermost(&path, false).or(self.outermost(&path, true)).unwrap_or(&path);
+        let separate = path.ancestors().find(|it| self.volumes.separate.contains(*it));
+        let outermost = || self.outermost(&path, false).or(self.outermost(&path, true));
+        let top = separate.or_else(outermost).unwrap_or(&path);
         let is_new = !self.volumes.bound_disks.contains_key(top);
         let root = self.bound_disk(mounts, top)?;
-        // A read-only folder only shows the disks within it, which so lose power one by one.
+        // A folder above only shows the disks within it, which so lose power one by one.
         if let Some((folder, name)) = top.parent().zip(top.file_name()).filter(|_| is_new)
-            && self.outermost(folder, true).is_some()
+            && [true, false].into_iter().any(|it| self.outermost(folder, it).is_some())
         {
             let folder = self.bind(mounts, folder)?;
             self.tree[folder].entries().ok_or(Errno::ENOTDIR)?;

@@ -93,7 +93,13 @@ fn containers_of(
             || !group.program.is_empty()
             || may_get_command && container.main.arguments.is_empty();
         let service = (!has_command).then(|| spec.lifecycle(&container, false)).transpose()?;
-        Ok(NodeContainer { name: None, image: spec.reference(), container, service })
+        Ok(NodeContainer {
+            name: None,
+            image: spec.reference(),
+            container,
+            service,
+            unsimulated: [].into(),
+        })
     };
     (0..group.count().min(MAX_MACHINES)).map(node).collect()
 }

@@ -217,3 +217,10 @@ fn a_plan_says_when_its_faults_end_only_if_that_cuts_one_short() {
     plan.world.fault_time = Nanos::from_millis(5);
     assert!(plan.describe().concat().contains("at 0.005 s: end all faults that still last"));
 }
+
+#[test]
+fn a_plan_without_an_end_is_refused() {
+    let mut plan = read("length = '1s'|NODES").unwrap().plan(Seed(1));
+    plan.world.fault_time = Nanos::from_nanos(i64::MAX as u64);
+    assert!(plan.check().unwrap_err().what.contains("more than a year"));
+}

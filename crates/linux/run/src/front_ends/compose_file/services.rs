@@ -219,6 +219,7 @@ impl<'a> Services<'a> {
             image: spec.reference(),
             service: Some(spec.lifecycle(&container, is_job)?),
             container,
+            unsimulated: service.unsimulated.clone(),
         })
     }
 

@@ -410,7 +410,7 @@ impl Clients for Programs {
         let handled = serde_json::from_str(line)
             .map_err(|_| "it is not a JSON object".to_owned())
             .and_then(|event: JsonEvent| match cx.plan.clients.protocol {
-                _ if count_fields(line) != count_fields(&json!(event).to_string()) => {
+                _ if count_colons(line) != count_fields(&event) => {
                     Err("it has a field twice".to_owned())
                 }
                 Protocol::Operations => self.handle_answer(cx, index, event),
@@ -488,7 +488,27 @@ fn event(value: Value) -> JsonEvent {
 }
 
 /// Counts the colons of valid JSON that stand outside of texts.
-fn count_fields(json: &str) -> usize {
-    let unescaped = json.replace("\\\\", "").replace("\\\"", "");
-    unescaped.split('"').step_by(2).map(|outside| outside.matches(':').count()).sum()
+fn count_colons(json: &str) -> usize {
+    let (mut bytes, mut is_in_text, mut count) = (json.bytes(), false, 0);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_text = !is_in_text,
+            b':' if !is_in_text => count += 1,
+            _ => {}
+        }
+    }
+    count
+}
+
+/// Counts those of nested objects too.
+fn count_fields(object: &JsonEvent) -> usize {
+    fn within(value: &Value) -> usize {
+        match value {
+            Value::Object(object) => count_fields(object),
+            Value::Array(items) => items.iter().map(within).sum(),
+            _ => 0,
+        }
+    }
+    object.len() + object.values().map(within).sum::<usize>()
 }

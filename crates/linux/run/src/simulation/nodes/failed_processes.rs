@@ -7,11 +7,8 @@
 //! A local listener does not replace one that other machines could reach. A process that ends
 //! before the line `ready` belongs to the start.
 //!
-//! # Limits
-//!
-//! An exit with 0 goes unnoticed if the server listened only on a port that the kernel chose. It
-//! also does if another program of the node still listens, the server did not print the line
-//! `ready`, and nobody connects to it again.
+//! Where nothing is missed, one run cannot tell a server from a helper. The campaign does, by how many
+//! runs have that end.
 
 use std::sync::Arc;
 
@@ -255,6 +252,24 @@ impl Nodes {
             }
         }
         Ok(())
+    }
+
+    /// Lists the processes whose ports have stayed closed since they exited with 0.
+    pub(in crate::simulation) fn note_ended_listeners(&self, cx: &mut Context<'_>) {
+        for id in cx.plan.node_ids() {
+            let left = Vec::from_iter(cx.kernel.services(id));
+            for process in self[id].programs.iter().flat_map(|it| &it.failed) {
+                let is_gone = |it: &Service| it.is_public() && !left.contains(it);
+                if process.status.is_success()
+                    && !process.is_passing
+                    && !process.is_excused
+                    && process.services.iter().any(is_gone)
+                {
+                    let name = process.program.name.replace(char::is_numeric, "");
+                    cx.checks.findings.ended_listeners.note(name);
+                }
+            }
+        }
     }
 
     /// Further lines for the message of a cluster that does not work.

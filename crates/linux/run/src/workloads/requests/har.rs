@@ -230,6 +230,9 @@ fn pass_on_secrets(source: &Request, answer: &Answer, later: &mut [(Request, Ans
             let headers = request.headers.iter_mut();
             let headers = headers.filter(|(name, _)| !name.eq_ignore_ascii_case("cookie"));
             for text in headers.map(|(_, value)| value).chain(&mut request.body) {
+                if !text.contains(&value) && !text.contains(&encoded) {
+                    continue;
+                }
                 let replaced = text.replace(&value, &placeholder).replace(&encoded, &placeholder);
                 is_needed |= replaced != *text && request.method != "GET";
                 *text = replaced;

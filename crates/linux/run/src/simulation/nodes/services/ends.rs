@@ -1,10 +1,12 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
+use std::path::Path;
+
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS};
 use quorate_engine::{Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
-use super::{STABLE_TIME, Service, Work, plan_of};
+use super::{STABLE_TIME, Service, Work, main_of, plan_of};
 use crate::plan::containers::RestartPolicy;
 use crate::simulation::agenda::Phase;
 use crate::simulation::context::Context;
@@ -17,6 +19,8 @@ const MAX_BACKOFF: Nanos = Nanos::from_secs(60);
 /// After an interrupted start, the operator runs `docker compose up` again this much later. That
 /// starts each container that has failed, whatever its policy.
 const NEXT_UP_DELAY: Nanos = Nanos::from_secs(5);
+/// Nobody waits this long for a container that is meant to end.
+const MIN_ENDLESS_SLEEP: Nanos = Nanos::from_secs(600);
 /// No program ends by one of these on purpose, so a restart policy does not excuse them.
 const CRASH_SIGNALS: [i32; 4] = [SIGBUS, SIGFPE, SIGILL, SIGSEGV];
 /// A shell or an init exits with this plus the signal that has ended its child.
@@ -61,12 +65,16 @@ impl Service {
         self.work = if is_done { Work::Completed } else { Work::Ongoing };
         let has_failed_to_start = !status.is_success() && !is_serving;
         let restarts = match plan.restart {
-            RestartPolicy::Never => has_failed_to_start && self.has_started_too_early(cx, job.node),
+            RestartPolicy::Never => has_failed_to_start && self.excuse_early_start(cx, job),
             RestartPolicy::Always => true,
             RestartPolicy::OnFailure(limit) => !status.is_success() && self.restarts < limit,
         };
-        // An operator repeats a deployment that has failed amid faults.
-        let is_repeated = self.introduction.is_some() && !status.is_success() && has_met_faults(cx);
+        // An operator repeats a deployment that has failed amid faults. But no fault reaches a start
+        // that uses no network and changes no file.
+        let is_exposed = cx.kernel.world.observations.last_side_effect(job.node) >= self.started
+            || self.started.is_some_and(|time| cx.kernel.world.has_missed_name(job.node, time));
+        let is_repeated =
+            self.introduction.is_some() && !status.is_success() && has_met_faults(cx) && is_exposed;
         if restarts || is_repeated {
             return ServiceEnd::RestartsAfter(self.note_restart(cx, job, status));
         }
@@ -76,6 +84,9 @@ impl Service {
         }
         match plan.restart {
             _ if self.has_met_interruption(cx, job) => ServiceEnd::RestartsAfter(NEXT_UP_DELAY),
+            _ if status.is_success() && self.has_slept_out(cx, job.node) => {
+                ServiceEnd::RestartsAfter(Nanos::ZERO)
+            }
             _ if status.is_success() => ServiceEnd::Failed(
                 "Nothing starts it again. If it is meant to end before the faults, give it \
                  `x-quorate: {job: true}`; a load that ends amid them needs `x-quorate: {faults: {}}`.",
@@ -85,6 +96,26 @@ impl Service {
             }
             _ => ServiceEnd::Failed("It has used up the attempts of its `restart` policy."),
         }
+    }
+
+    /// Whether only a long `sleep` has kept its container up. Its author means that to last for ever,
+    /// but a run can have days of simulated time.
+    fn has_slept_out(&self, cx: &Context<'_>, id: NodeId) -> bool {
+        let mut words = main_of(cx, id).arguments.iter().flat_map(|it| it.split_whitespace());
+        words.nth_back(1).is_some_and(|program| Path::new(program).ends_with("sleep"))
+            && self.started.is_some_and(|time| cx.now().since(time) >= MIN_ENDLESS_SLEEP)
+    }
+
+    /// Whether it starts again although it has no policy. The campaign is then in doubt, unless another
+    /// fault or an image that the user cannot change is to blame.
+    fn excuse_early_start(&self, cx: &mut Context<'_>, job: &Job) -> bool {
+        let is_early = self.has_started_too_early(cx, job.node);
+        let is_stock = self.has_started_again && plan_of(cx, job.node).is_spared_at_start;
+        if is_early && !is_stock && !self.has_met_interruption(cx, job) {
+            let name = cx.node(job.node).group.clone().unwrap_or_else(|| cx.plan.name_of(job.node));
+            cx.checks.findings.services_needing_peers.note(name);
+        }
+        is_early
     }
 
     /// Whether its start has needed the name of a container that was down, as that of nginx does.

@@ -39,14 +39,43 @@ int main(int count, char **arguments) {
 }
 ";
 
+/// Its thread counts up to the first argument. It waits two seconds for the second.
+const COUNTER: &str = "
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+static volatile long count, end;
+static void *work(void *nothing) { while (count != end) count++; return nothing; }
+int main(int length, char **arguments) {
+    pthread_t thread;
+    end = atol(arguments[1]);
+    pthread_create(&thread, 0, work, 0);
+    for (int polls = 0; polls < 200 && count < atol(arguments[2]); polls++) usleep(10000);
+    return count < atol(arguments[2]);
+}
+";
+
 fn sleeper() -> Result<Workdir, NotRun> {
+    compiled("sleeper", SLEEPER)
+}
+
+fn compiled(name: &str, source: &str) -> Result<Workdir, NotRun> {
     need_ptrace()?;
     need_programs(&["cc"])?;
-    let folder = Workdir::with("sleeper.c", SLEEPER);
+    let file = format!("{name}.c");
+    let folder = Workdir::with(&file, source);
     let mut compiler = std::process::Command::new("cc");
-    compiler.current_dir(folder.path()).args(["-g", "-pthread", "sleeper.c", "-o", "sleeper"]);
+    compiler.current_dir(folder.path()).args(["-g", "-pthread", &file, "-o", name]);
     crate::common::finish(&mut compiler, "").expect_code(0);
     Ok(folder)
+}
+
+#[test]
+fn a_worker_that_is_preempted_misses_only_a_deadline_that_it_would_really_miss() {
+    let folder = require!(compiled("counter", COUNTER));
+    let test = "--seed 1 --no-shrink --spin-limit 20ms -- ./counter -1";
+    summary(&folder, &format!("{test} 20000000"), 0);
+    summary(&folder, &format!("{test} 90000000000"), 1);
 }
 
 #[test]

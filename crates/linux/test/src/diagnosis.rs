@@ -132,13 +132,17 @@ impl Rate {
         self.unsimulated == self.runs
     }
 
+    fn has_obstacle(self) -> bool {
+        self.needs_network() || self.needs_unsimulated_call()
+    }
+
     /// What follows from it.
     #[must_use]
     pub fn verdict(self) -> Verdict {
         match self {
             _ if self.failed.saturating_add(self.failed_otherwise) < self.runs => Verdict::Flaky,
             _ if self.runs < MIN_RUNS_FOR_ALWAYS => Verdict::Unknown,
-            _ if self.needs_network() || self.needs_unsimulated_call() => Verdict::CannotRun,
+            _ if self.has_obstacle() => Verdict::CannotRun,
             _ if self.passes_natively || self.never_reaches_a_test() => Verdict::CannotRun,
             _ => Verdict::FailsAlways,
         }
@@ -163,11 +167,14 @@ pub fn sample(
     is_quick: bool,
 ) -> Rate {
     let Some(planner) = TestPlanner::of(cluster) else { return Rate::default() };
-    if is_quick && known.verdict() != Verdict::Unknown {
-        return Rate::default();
-    }
     let sampler = Sampler { cluster, planner, shrunk, finding, is_quick };
-    sampler.of_forks().unwrap_or_else(|| sampler.of_new_starts(known))
+    let sample = match is_quick && known.verdict() != Verdict::Unknown {
+        true => Rate::default(),
+        false => sampler.of_forks().unwrap_or_else(|| sampler.of_new_starts(known)),
+    };
+    let all = known.and(sample);
+    let has_obstacle = all.verdict() == Verdict::CannotRun && all.has_obstacle();
+    sample.and(has_obstacle.then(|| sampler.of_test_alone()).flatten().unwrap_or_default())
 }
 
 struct Sampler<'a> {
@@ -231,6 +238,15 @@ impl Sampler<'_> {
             }
         }
         sample
+    }
+
+    /// Another test may be the one that asks for a host or a call. `None` unless this one fails without.
+    fn of_test_alone(&self) -> Option<Rate> {
+        let mut plan = self.planner.new_start(self.cluster, self.seeds().next()?);
+        let test = test_of(self.finding).filter(|_| plan.tests.can_select())?;
+        plan.tests.order = TestOrder::alone(plan.tests.unit_of(test));
+        let rate = self.rate_of(&Arc::new(plan).run(RunFor::QuickVerdict).ok()?);
+        (rate.failed > 0 && !rate.has_obstacle()).then_some(rate)
     }
 
     fn seeds(&self) -> impl Iterator<Item = Seed> + use<> {

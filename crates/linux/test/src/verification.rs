@@ -105,7 +105,7 @@ impl Verification {
         let mut profile = interleaving::measure(&base);
         profile.test_control.usual_errors = usual_errors(stored, programs);
         base.tests.clone_from(&profile.test_control);
-        base.threads.computing.clone_from(&profile.computing_threads);
+        profile.computing.apply_to(&mut base);
         let longest = stored.threads.stalls.iter().max_by_key(|it| it.lasts);
         let is_of_timing =
             aim.causes.is_empty() || aim.causes.iter().any(|it| CHOICES_OF_TIMING.contains(it));

@@ -93,6 +93,18 @@ fn an_example_that_should_panic_has_to() {
 }
 
 #[test]
+fn a_broken_test_is_not_excused_by_another_that_asks_for_a_host() {
+    let tests = r#"
+        use std::net::ToSocketAddrs;
+        #[test] fn asks() { let _ = "database.invalid:80".to_socket_addrs(); }
+        #[test] fn broken() { assert_eq!(1, 2) }
+    "#;
+    let folder = require!(project(&["cargo"], &[("Cargo.toml", MANIFEST), ("lib.rs", tests)]));
+    let failure = first_failure(&folder, "--no-shrink -- cargo test --lib --target-dir target");
+    assert_eq!([text(&failure, "test"), text(&failure, "verdict")], ["broken", "fails-always"]);
+}
+
+#[test]
 fn a_panic_of_a_thread_gets_a_warning_unless_its_test_should_panic() {
     let tests = r#"
         #[test] fn forgets() { let _ = std::thread::spawn(|| panic!("no seat")).join(); }

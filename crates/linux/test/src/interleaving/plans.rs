@@ -38,21 +38,29 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
     let test_control = TestControl { usual_errors: None, ..plan.tests.clone() };
     let mut profile = Profile { test_control, ..Profile::default() };
     let mut start = draw(plan.clone(), &profile);
-    let mut entries = 0;
+    let (mut entries, mut has_reconsidered) = (0, false);
     for seed in (0..MAX_PROFILE_RUNS).map(Seed) {
         let mut plan = fork(&start, Nanos::ZERO, seed, &profile);
         plan.branches[0].preemption = Some(draw_scattered(&profile, &mut stream_of(seed)));
         let has_readings = profile.first_run.as_ref().is_none_or(|it| it.has_failed());
-        let request = LogRequest { has_readings, ..LogRequest::default() };
-        let run = if seed == Seed(0) {
-            let found = computing_threads::find(with_log(&plan, request));
-            found.map(|(kinds, run)| {
-                start.threads.computing = kinds;
-                run
-            })
-        } else {
-            run_with_log(&plan, request)
+        let request = || LogRequest { has_readings, ..LogRequest::default() };
+        let mut found = match seed {
+            Seed(0) => computing_threads::find(with_log(&plan, request())),
+            _ => run_with_log(&plan, request()).map(|run| (profile.computing.clone(), run)),
         };
+        if let Some((computing, run)) = &found
+            && computing.counts_threads()
+            && !passes(run)
+            && !std::mem::replace(&mut has_reconsidered, true)
+        {
+            computing.apply_to(&mut plan);
+            found = computing_threads::reconsider(with_log(&plan, request())).or(found);
+        }
+        let run = found.map(|(computing, run)| {
+            computing.apply_to(&mut start);
+            profile.computing = computing;
+            run
+        });
         if seed == Seed(0) {
             profile.test_control = control_after(&plan, run.as_ref());
             if !begins_alike(&profile.test_control, &start.tests) {
@@ -65,7 +73,7 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
             profile.tests.clone_from(&run.tests.names);
         }
         let has_one_order = is_sequential(&plan, &run) && passes(&run);
-        plan.threads.computing.clone_from(&start.threads.computing);
+        profile.computing.apply_to(&mut plan);
         note_verdict(&mut profile, &plan, &run);
         if profile.first_run.as_ref().is_none_or(|it| it.has_failed() && passes(&run)) {
             profile.first_run = Some(Arc::new(FirstRun::new(plan, &run)));
@@ -97,7 +105,6 @@ pub(crate) fn measure(plan: &Plan) -> Profile {
         profile.parts = Parts::default();
     }
     profile.simple_places = simple_schedules::places(&profile);
-    profile.computing_threads = start.threads.computing;
     profile
 }
 
@@ -112,7 +119,7 @@ fn note_verdict(profile: &mut Profile, plan: &Plan, run: &Run) {
 /// The profile of some of a program's tests, from one run that has the start of the `whole` one.
 pub(crate) fn measure_part(whole: &Profile, tests: &[String]) -> Profile {
     let mut profile = Profile {
-        computing_threads: whole.computing_threads.clone(),
+        computing: whole.computing.clone(),
         test_control: whole.test_control.clone(),
         tests: tests.to_vec(),
         needs_exact_file_times: whole.needs_exact_file_times,
@@ -197,7 +204,7 @@ pub(crate) fn measure_once(plan: &Plan, has_readings: bool) -> Profile {
 /// Gives a plan the scheduling and the stalls of its seed.
 pub(crate) fn draw(mut plan: Plan, profile: &Profile) -> Plan {
     let chance = &mut stream_of(plan.origin.seed);
-    plan.threads.computing.clone_from(&profile.computing_threads);
+    profile.computing.apply_to(&mut plan);
     plan.tests.clone_from(&profile.test_control);
     plan.threads.scheduling = draw_scheduling(chance);
     plan.threads.preemption =

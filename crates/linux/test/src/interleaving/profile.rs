@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_engine::Nanos;
-use quorate_linux::machine_settings::{ComputingThreads, Stall};
+use quorate_linux::machine_settings::Stall;
 use quorate_linux::observations::Observations;
 use quorate_linux::places::{
     Access, Actor, Address, CLOCK_READING, Hit, LoggedHit, Place, PlaceId, WAKE_UP,
@@ -21,6 +21,7 @@ use quorate_linux::places::{
 use quorate_run_core::plan::Plan;
 use quorate_run_core::plan::test_control::TestControl;
 
+use super::computing_threads::Computing;
 use super::first_run::FirstRun;
 
 /// Calls by which a thread only sets itself up. A delay there is one at its next call.
@@ -63,7 +64,7 @@ pub(super) struct KnownPlace {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Profile {
-    pub(crate) computing_threads: Vec<ComputingThreads>,
+    pub(crate) computing: Computing,
     /// With the adapters that the command uses.
     pub(crate) test_control: TestControl,
     /// The tests of the first run that has passed, in their order.

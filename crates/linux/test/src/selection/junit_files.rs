@@ -58,11 +58,13 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<ReportedCase>, Error> {
 pub(super) fn failures(cases: &[ReportedCase]) -> Vec<ReportedCase> {
     let failed = BTreeSet::from_iter(cases.iter().filter(|case| case.has_failed));
     let has_failed_subtest = |case: &ReportedCase| {
-        let prefix = format!("{}/", case.name);
+        let (classname, name) = (case.classname.clone(), format!("{}/", case.name));
+        let first = ReportedCase { classname, name, ..ReportedCase::default() };
+        let next = failed.range::<ReportedCase, _>(&first..).next();
         case.name.starts_with("Test")
-            && failed
-                .iter()
-                .any(|it| it.classname == case.classname && it.name.starts_with(&prefix))
+            && next.is_some_and(|it| {
+                it.classname == first.classname && it.name.starts_with(&first.name)
+            })
     };
     failed.iter().copied().filter(|case| !has_failed_subtest(case)).cloned().collect()
 }

@@ -2,25 +2,32 @@
 
 use std::sync::LazyLock;
 
-use regex_lite::Regex;
+use super::line_patterns::LinePatterns;
 
-use super::totals::any_line_of;
-
-static FRAMEWORKS: LazyLock<[(&str, Regex); 6]> = LazyLock::new(|| {
+static FRAMEWORKS: LazyLock<[(&str, LinePatterns); 6]> = LazyLock::new(|| {
     [
-        ("pytest", any_line_of(&[r"[= ]*\d+ passed.* in \d+\.\d+s"])),
-        ("Jest", any_line_of(&["Test Suites: "])),
-        ("Vitest", any_line_of(&[" Test Files  "])),
-        ("Mocha", any_line_of(&[r"  \d+ passing \("])),
-        ("JUnit", any_line_of(&["JUnit version ", r"\[ +\d+ tests successful"])),
-        ("Surefire", any_line_of(&[r"(?:\[\w+\] )?Tests run: \d+, Failures: "])),
+        ("pytest", LinePatterns::new(&[" passed"], &[r"[= ]*\d+ passed.* in \d+\.\d+s"])),
+        ("Jest", LinePatterns::new(&["Test Suites: "], &["Test Suites: "])),
+        ("Vitest", LinePatterns::new(&[" Test Files  "], &[" Test Files  "])),
+        ("Mocha", LinePatterns::new(&[" passing "], &[r"  \d+ passing \("])),
+        (
+            "JUnit",
+            LinePatterns::new(
+                &["JUnit ", " successful"],
+                &["JUnit version ", r"\[ +\d+ tests successful"],
+            ),
+        ),
+        (
+            "Surefire",
+            LinePatterns::new(&["Tests run: "], &[r"(?:\[\w+\] )?Tests run: \d+, Failures: "]),
+        ),
     ]
 });
 
 /// With another reporter, only the words of the command tell.
 pub(super) fn find(command: &str, lines: &[&str]) -> Option<&'static str> {
     let programs = Vec::from_iter(command.split(' ').filter_map(|word| word.rsplit('/').next()));
-    let is_used = |(name, totals): &&(&str, Regex)| {
+    let is_used = |(name, totals): &&(&str, LinePatterns)| {
         programs.contains(&name.to_lowercase().as_str())
             || lines.iter().any(|line| totals.is_match(line))
     };

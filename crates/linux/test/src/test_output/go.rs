@@ -6,7 +6,9 @@ use quorate_frames::is_place;
 
 use super::go_stacks;
 use super::results::TestResults;
-use super::text::{dedent, indented_below, message_at, until, with_rest, without_duration};
+use super::text::{
+    dedent, indented_below, message_at, split_at_marker, until, with_rest, without_duration,
+};
 
 pub(super) fn read(lines: &[&str]) -> TestResults {
     let mut all = TestResults::default();
@@ -50,7 +52,7 @@ fn read_verdicts(lines: &[&str]) -> TestResults {
 
 /// Splits `=== RUN   TestA` or `--- FAIL: TestA (0.00s)`.
 fn event(line: &str) -> Option<(&str, &str)> {
-    let text = line.strip_prefix("=== ").or_else(|| Some(line.split_once("--- ")?.1))?;
+    let text = line.strip_prefix("=== ").or_else(|| Some(split_at_marker(line, "--- ")?.1))?;
     let (event, name) = text.split_once(' ')?;
     let is_known = ["RUN", "PAUSE", "CONT", "NAME", "PASS:", "FAIL:", "SKIP:"].contains(&event);
     is_known.then(|| (event, without_duration(name.trim_start())))

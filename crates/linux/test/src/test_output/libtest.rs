@@ -76,7 +76,7 @@ fn progress_of(line: &str) -> Option<(&str, &str)> {
 }
 
 fn panicked_thread(line: &str) -> Option<&str> {
-    Some(rust::panic(line)?.thread)
+    Some(line.contains("panicked").then(|| rust::panic(line))??.thread)
 }
 
 fn has_failed(results: &TestResults, name: &str) -> bool {

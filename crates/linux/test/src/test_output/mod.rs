@@ -12,6 +12,7 @@ mod googletest;
 mod jest;
 mod junit;
 mod libtest;
+mod line_patterns;
 mod mocha;
 mod nextest;
 mod no_tests;

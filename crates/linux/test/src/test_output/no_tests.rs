@@ -4,9 +4,10 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
+use super::line_patterns::LinePatterns;
 use super::totals;
 
-static NO_TESTS: LazyLock<Regex> = LazyLock::new(|| {
+static NO_TESTS: LazyLock<LinePatterns> = LazyLock::new(|| {
     let patterns = [
         // Go, libtest, unittest and GoogleTest
         r"testing: warning: no tests to run$",
@@ -33,7 +34,12 @@ static NO_TESTS: LazyLock<Regex> = LazyLock::new(|| {
         r"No tests (executed!|ran)$",
         r"make: (Nothing to be done for .(test|check).|.(test|check). is up to date)\.$",
     ];
-    Regex::new(&format!("^(?:{})", patterns.join("|"))).expect("the patterns are valid")
+    #[rustfmt::skip]
+    let words = &[
+        "est", "pass", "skipped", "deselected", "warning", "collection", "usage: ", "offline", "1..0",
+        "examples", "assertions", "make: ",
+    ];
+    LinePatterns::new(words, &patterns)
 });
 /// A command may run several programs, of which only some have no tests.
 static SOME_TESTS: LazyLock<Regex> = LazyLock::new(|| {

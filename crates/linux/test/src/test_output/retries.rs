@@ -2,22 +2,24 @@
 
 use std::sync::LazyLock;
 
-use regex_lite::Regex;
+use super::line_patterns::LinePatterns;
 
-use super::totals::any_line_of;
-
-static RETRIED: LazyLock<Regex> = LazyLock::new(|| {
-    any_line_of(&[
-        // Surefire, nextest and gotestsum
-        r"(?:\[\w+\] )?Tests run: .*, Flakes: [1-9]",
-        r" +Summary \[.*[( ][1-9]\d* flaky",
-        r"DONE \d+ runs, ",
-        // pytest-rerunfailures, pytest-retry and flaky
-        r"[= ]*\d+ passed.*, [1-9]\d* (?:rerun|retried) in \d",
-        r"\S+ failed \(\d+ runs remaining out of \d+\)",
-        // Playwright
-        r"  [1-9]\d* flaky$",
-    ])
+static RETRIED: LazyLock<LinePatterns> = LazyLock::new(|| {
+    let words = &["Flakes: ", " flaky", " runs", "rerun", "retried"];
+    LinePatterns::new(
+        words,
+        &[
+            // Surefire, nextest and gotestsum
+            r"(?:\[\w+\] )?Tests run: .*, Flakes: [1-9]",
+            r" +Summary \[.*[( ][1-9]\d* flaky",
+            r"DONE \d+ runs, ",
+            // pytest-rerunfailures, pytest-retry and flaky
+            r"[= ]*\d+ passed.*, [1-9]\d* (?:rerun|retried) in \d",
+            r"\S+ failed \(\d+ runs remaining out of \d+\)",
+            // Playwright
+            r"  [1-9]\d* flaky$",
+        ],
+    )
 });
 
 pub(super) fn find<'a>(lines: &[&'a str]) -> Option<&'a str> {

@@ -3,7 +3,7 @@
 use super::crashes::exception;
 use super::junit::full_name;
 use super::results::TestResults;
-use super::text::{until, with_rest};
+use super::text::{split_at_marker, until, with_rest};
 
 pub(super) fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
@@ -16,7 +16,7 @@ pub(super) fn read(lines: &[&str]) -> TestResults {
         {
             results.begin(class);
         }
-        let Some((subject, verdict)) = text.split_once(" Time elapsed: ") else { continue };
+        let Some((subject, verdict)) = split_at_marker(text, " Time elapsed: ") else { continue };
         let has_failed = verdict.contains("<<< ");
         if subject.starts_with("Tests run: ") {
             let named = verdict.split_once("- in ").map(|(_, class)| class.to_owned());

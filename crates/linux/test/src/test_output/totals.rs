@@ -2,49 +2,52 @@
 
 use std::sync::LazyLock;
 
-use regex_lite::Regex;
+use super::line_patterns::LinePatterns;
 
 /// Each has the number of tests that have passed or run.
-static COUNTED: LazyLock<Regex> = LazyLock::new(|| {
-    any_line_of(&[
-        // libtest, nextest and GoogleTest
-        r"test result: \w+\. (\d+) passed",
-        r" +Summary \[.* tests? run: (\d+) passed",
-        r"\[  PASSED  \] (\d+) test",
-        // pytest and unittest
-        r"[= ]*(?:\d+ failed, )?(\d+) passed.* in \d",
-        r"Ran (\d+) tests? in ",
-        // Jest, Vitest, Mocha, Node and TAP
-        r" *Tests:? .*?(\d+) passed",
-        r"  (\d+) passing ",
-        r"[#ℹ] pass +(\d+)$",
-        // JUnit and Maven, whose line for a single class goes on with a time
-        r"OK \((\d+) tests?\)$",
-        r"\[ +(\d+) tests successful",
-        r"(?:\[\w+\] )?Tests run: (\d+), .*Skipped: \d+(?:, Flakes: \d+)?$",
-    ])
+static COUNTED: LazyLock<LinePatterns> = LazyLock::new(|| {
+    let words = &["pass", "  PASSED  ", "Ran ", "OK (", "tests successful", "Tests run: "];
+    LinePatterns::new(
+        words,
+        &[
+            // libtest, nextest and GoogleTest
+            r"test result: \w+\. (\d+) passed",
+            r" +Summary \[.* tests? run: (\d+) passed",
+            r"\[  PASSED  \] (\d+) test",
+            // pytest and unittest
+            r"[= ]*(?:\d+ failed, )?(\d+) passed.* in \d",
+            r"Ran (\d+) tests? in ",
+            // Jest, Vitest, Mocha, Node and TAP
+            r" *Tests:? .*?(\d+) passed",
+            r"  (\d+) passing ",
+            r"[#ℹ] pass +(\d+)$",
+            // JUnit and Maven, whose line for a single class goes on with a time
+            r"OK \((\d+) tests?\)$",
+            r"\[ +(\d+) tests successful",
+            r"(?:\[\w+\] )?Tests run: (\d+), .*Skipped: \d+(?:, Flakes: \d+)?$",
+        ],
+    )
 });
 /// Each has the number of skipped tests that a total of unittest or Maven includes.
-static SKIPPED: LazyLock<Regex> = LazyLock::new(|| {
-    any_line_of(&[
-        r"OK \(skipped=(\d+)",
-        r"(?:\[\w+\] )?Tests run: .*Skipped: (\d+)(?:, Flakes: \d+)?$",
-    ])
+static SKIPPED: LazyLock<LinePatterns> = LazyLock::new(|| {
+    LinePatterns::new(
+        &["kipped"],
+        &[r"OK \(skipped=(\d+)", r"(?:\[\w+\] )?Tests run: .*Skipped: (\d+)(?:, Flakes: \d+)?$"],
+    )
 });
-static CACHED: LazyLock<Regex> = LazyLock::new(|| {
-    any_line_of(&[
-        // Go, its JSON, and gotestsum
-        r"ok  \t\S+\t\(cached\)[^\[]*$",
-        r#"\{.*"Output":"ok  \\t\S+\\t\(cached\)[^\[]*$"#,
-        r"✓ +\S+ \(cached\)",
-        // Gradle
-        r"(?:> Task )?(?::[\w.-]+)*:test (?:UP-TO-DATE|FROM-CACHE)$",
-    ])
+static CACHED: LazyLock<LinePatterns> = LazyLock::new(|| {
+    LinePatterns::new(
+        &["(cached)", ":test "],
+        &[
+            // Go, its JSON, and gotestsum
+            r"ok  \t\S+\t\(cached\)[^\[]*$",
+            r#"\{.*"Output":"ok  \\t\S+\\t\(cached\)[^\[]*$"#,
+            r"✓ +\S+ \(cached\)",
+            // Gradle
+            r"(?:> Task )?(?::[\w.-]+)*:test (?:UP-TO-DATE|FROM-CACHE)$",
+        ],
+    )
 });
-
-pub(super) fn any_line_of(patterns: &[&str]) -> Regex {
-    Regex::new(&format!("^(?:{})", patterns.join("|"))).expect("the patterns are valid")
-}
 
 /// It is 0 if the output has no total.
 pub(super) fn count(lines: &[&str]) -> u64 {
@@ -63,7 +66,7 @@ pub(super) fn has_cached_results(lines: &[&str]) -> bool {
     lines.iter().any(|line| CACHED.is_match(line))
 }
 
-fn sum(pattern: &Regex, lines: &[&str]) -> u64 {
+fn sum(pattern: &LinePatterns, lines: &[&str]) -> u64 {
     let found = lines.iter().filter_map(|line| pattern.captures(line));
     let numbers = found.filter_map(|it| it.iter().flatten().nth(1)?.as_str().parse().ok());
     numbers.fold(0, u64::saturating_add)

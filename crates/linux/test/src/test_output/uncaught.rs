@@ -10,7 +10,7 @@ use quorate_frames::python::TRACEBACK;
 
 use super::crashes::{exception, python_traceback};
 use super::libtest;
-use super::text::{dedent, indented_below, until, with_rest};
+use super::text::{dedent, indented_below, split_at_marker, until, with_rest};
 
 const OF_THREAD: &str = "Exception in thread ";
 const OF_ASYNCIO: &str = "Task exception was never retrieved";
@@ -29,14 +29,14 @@ pub(super) fn find(lines: &[&str]) -> Vec<String> {
 
 /// Another thread may have begun the line, as with the dots of a runner's progress.
 fn exception_at(line: &str, rest: &[&str]) -> Option<Vec<String>> {
-    let from = |marker: &str| line.find(marker).map(|at| &line[at..]);
+    let from = |marker: &str| Some(&line[split_at_marker(line, marker)?.0.len()..]);
     let with_stack = |text| exception(&[&[text][..], indented_below("", rest)].concat());
     if let Some((thread, text)) = java_thread(line) {
         // That of the main thread ends its program, so somebody has judged the exit code.
         (thread != "main").then(|| with_stack(text))
     } else if let Some(heading) = from(OF_THREAD).or_else(|| from(OF_ASYNCIO)) {
         first_traceback(rest).or_else(|| Some(vec![heading.trim_end_matches(':').to_owned()]))
-    } else if let Some((_, text)) = line.split_once(OF_NODE) {
+    } else if let Some((_, text)) = split_at_marker(line, OF_NODE) {
         // A second warning only explains the first.
         (!text.starts_with("Unhandled promise rejection.")).then(|| with_stack(text))
     } else if is_heading_of_vitest(line) {
@@ -48,7 +48,7 @@ fn exception_at(line: &str, rest: &[&str]) -> Option<Vec<String>> {
 
 /// Splits `Exception in thread "name" text`.
 fn java_thread(line: &str) -> Option<(&str, &str)> {
-    line.split_once(OF_THREAD)?.1.strip_prefix('"')?.split_once("\" ")
+    split_at_marker(line, OF_THREAD)?.1.strip_prefix('"')?.split_once("\" ")
 }
 
 fn first_traceback(lines: &[&str]) -> Option<Vec<String>> {

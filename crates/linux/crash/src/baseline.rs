@@ -17,6 +17,7 @@ use quorate_run_core::simulation::{Context, Job, Lifecycle, Parts, Phase, RunRes
 
 use super::check::{self, Experiment, Observation, Reading, Reference, UndisturbedRun};
 use super::crash_plan::CrashPlan;
+use super::known_passes::KnownPasses;
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
 use super::sampling::sample;
 use super::usage_errors::{self, UnmetNeeds};
@@ -35,6 +36,7 @@ pub(super) struct Baseline {
     pub(super) points: Vec<usize>,
     /// For each of them, the files that Ctrl-C leaves there, once a run has shown them.
     pub(super) left_by_ctrl_c: Vec<Mutex<Option<ChangedFiles>>>,
+    pub(super) passes: KnownPasses,
     pub(super) reference: Arc<Reference>,
     /// What the user's reader shows, if there is one.
     pub(super) reading: Option<Arc<Reading>>,
@@ -86,6 +88,7 @@ impl Baseline {
             run,
             points,
             left_by_ctrl_c,
+            passes: KnownPasses::default(),
             reference,
             reading,
             reads_input,
@@ -177,6 +180,19 @@ impl PlainRun {
             run: None,
             unmet_needs: Vec::new(),
         }
+    }
+
+    /// What `look` sees where a plan's first fault would strike.
+    pub(super) fn look_at_fault<T: Send + 'static>(
+        crash: &CrashPlan,
+        plan: &Plan,
+        look: impl FnMut(&mut Context<'_>) -> T + Clone + Send + 'static,
+    ) -> Result<T, Error> {
+        let before_end = plan.triggers.first().filter(|trigger| trigger.operation.is_some());
+        let times = Vec::from_iter(before_end.map(|trigger| trigger.at));
+        let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };
+        let mut probed = probe(&undisturbed, PlainRun::of(crash), times, look)?;
+        Ok(probed.at_times.pop().unwrap_or(probed.at_end))
     }
 
     fn command(&mut self) -> &mut RunningCommand {

@@ -2,6 +2,7 @@
 
 use quorate_base::Error;
 use quorate_linux::fault_points::FileOperation;
+use quorate_linux::machine_settings::User;
 use quorate_linux::temporary_disk;
 use quorate_run_core::plan::Plan;
 
@@ -11,6 +12,24 @@ use super::crash_plan::CrashPlan;
 use super::grid::Scope;
 use super::paths::shown_path;
 use super::survey::Survey;
+
+/// Makes the baseline. Returns whether the caller is root, and the command works only as root, at once
+/// or when it runs again. Otherwise it gets an ordinary user, and so the same sweep on any machine.
+pub(super) fn needs_root(crash: &CrashPlan, plan: &Plan) -> Result<bool, Error> {
+    plan.check()?;
+    let ordinary = Baseline::measure(crash, plan);
+    if plan.project.host.user() != 0 {
+        return ordinary.map(|_| false);
+    }
+    let works_again = |it: &Baseline| crash.has_own_judge(plan) || it.reference.works_twice();
+    let mut as_root = plan.clone();
+    as_root.machines.user = User::Root;
+    match ordinary {
+        Ok(baseline) if works_again(&baseline) => Ok(false),
+        Ok(_) => Ok(Baseline::measure(crash, &as_root).is_ok_and(|it| works_again(&it))),
+        Err(error) => Baseline::measure(crash, &as_root).map(|_| true).map_err(|_| error),
+    }
+}
 
 /// Whether the command keeps lines in a buffer that it would print at once to a terminal. A user
 /// would have seen those, so they are acknowledgements.

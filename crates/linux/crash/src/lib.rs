@@ -11,6 +11,8 @@
 //! | `examination`, `survey` | what that run shows of the command, and a control of the user's check |
 //! | `usage_errors` | says why that run has failed |
 //! | `repeated_states` | finds the kill or Ctrl-C that leaves the same files as another fault |
+//! | `known_passes` | spares the user's check the files that it has passed already |
+//! | `restoration` | puts a suspect file back, to see whether the check then passes |
 //! | `running_command` | watches one command until it ends or hangs |
 //! | `report` | names the mistake, and shows the operations around the fault |
 //! | `findings` | what a run tells its sweep |
@@ -67,6 +69,8 @@ mod findings;
 mod front_end;
 mod grid;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod known_passes;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod lifecycle;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod pairing;
@@ -75,6 +79,8 @@ mod planner;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod repeated_states;
 mod report;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod restoration;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod running_command;
 mod sampling;

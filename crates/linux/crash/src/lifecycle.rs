@@ -1,5 +1,6 @@
 //! The run of one pair: the command, its fault, and whatever the check wants to run after that.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_base::Error;
 use quorate_engine::campaign::Outcome;
-use quorate_engine::{Fault, Nanos, ScheduledFault, Seed};
+use quorate_engine::{Fault, Nanos, ScheduledFault, Seed, TraceHash};
 use quorate_linux::changed_files::ChangedFiles;
 use quorate_linux::fault_points::{FileOperation, PointFault};
 use quorate_linux::kernel::ExitStatus;
@@ -19,13 +20,16 @@ use quorate_run_core::simulation::{
 use serde_json::json;
 
 use super::baseline::Baseline;
-use super::check::{Check, CheckStep, Finding, FindingKind, Observation, Pass, SecondRun};
+use super::check::{
+    Check, CheckStep, Finding, FindingKind, HarmedFile, Observation, Pass, SecondRun, is_error,
+};
 use super::crash_plan::CrashPlan;
 use super::findings::SweepFindings;
 use super::grid::Variant;
 use super::paths::shown_path;
 use super::repeated_states::Repeats;
 use super::report::{Evidence, FailureReport, has_met_fault};
+use super::restoration::{Restoration, files_at_fault};
 use super::running_command::{Cost, MACHINE, Progress, RunningCommand, schedule_poll};
 
 /// After its fault a command may take what the whole baseline took, and this for retries and for
@@ -37,8 +41,7 @@ const MAX_NOTED_FILES: usize = 8;
 #[derive(Clone)]
 pub(super) struct DisturbedRun {
     crash: CrashPlan,
-    /// Without it, the run ends with the command that its fault has struck.
-    has_check: bool,
+    purpose: Purpose,
     command: Option<RunningCommand>,
     /// The fault that has struck this command.
     fault: Option<PointFault>,
@@ -48,6 +51,18 @@ pub(super) struct DisturbedRun {
     recovery: Option<Recovery>,
     report: Option<FailureReport>,
     findings: SweepFindings,
+    has_passed: bool,
+}
+
+#[derive(Clone)]
+enum Purpose {
+    Verdict,
+    /// The same, but the check is always made, since its operations are wanted.
+    Log,
+    /// The run ends with the command that its fault has struck.
+    FilesLeft,
+    /// The check gets the files with one of them restored, and its failure is not explained.
+    Trial(Restoration),
 }
 
 /// What follows the command that the first fault has struck.
@@ -63,6 +78,10 @@ struct Recovery {
     /// The same after the last command that a fault has struck.
     disturbed_operations: usize,
     check: Check,
+    /// Whether the command that runs now restores a file.
+    is_restoring: bool,
+    /// The hash of the run before its check, if a pass of that check can serve other runs.
+    hash_before_check: Option<TraceHash>,
 }
 
 impl Lifecycle for DisturbedRun {
@@ -137,6 +156,12 @@ impl Lifecycle for DisturbedRun {
         if let Some(failure) = &mut outcome.failure {
             failure.known_as = None;
         }
+        // A run has the same hash whether its check was made or remembered.
+        if let Some(hash) = self.recovery.as_ref().and_then(|it| it.hash_before_check)
+            && self.has_passed
+        {
+            outcome.trace_hash = hash;
+        }
         outcome.add_findings(self.findings.clone());
         if let Some(report) = &self.report {
             report.add_to(outcome, plan.origin.seed);
@@ -148,7 +173,7 @@ impl DisturbedRun {
     pub(super) fn new(crash: &CrashPlan) -> DisturbedRun {
         DisturbedRun {
             crash: crash.clone(),
-            has_check: true,
+            purpose: Purpose::Verdict,
             command: None,
             fault: None,
             is_disk_full: false,
@@ -156,14 +181,25 @@ impl DisturbedRun {
             recovery: None,
             report: None,
             findings: SweepFindings::default(),
+            has_passed: false,
         }
+    }
+
+    pub(super) fn for_log(crash: &CrashPlan) -> DisturbedRun {
+        DisturbedRun { purpose: Purpose::Log, ..DisturbedRun::new(crash) }
     }
 
     /// The files that a plan's fault leaves. `None` if its run does not get so far.
     pub(super) fn files_left(crash: &CrashPlan, plan: &Plan) -> Option<ChangedFiles> {
-        let lifecycle = DisturbedRun { has_check: false, ..DisturbedRun::new(crash) };
+        let lifecycle = DisturbedRun { purpose: Purpose::FilesLeft, ..DisturbedRun::new(crash) };
         let probed = probe(plan, lifecycle, Vec::new(), |_| ()).ok()?;
         Some(probed.lifecycle.recovery?.found.files)
+    }
+
+    fn passes_with(crash: &CrashPlan, plan: &Plan, restoration: Restoration) -> bool {
+        let lifecycle =
+            DisturbedRun { purpose: Purpose::Trial(restoration), ..DisturbedRun::new(crash) };
+        probe(plan, lifecycle, Vec::new(), |_| ()).is_ok_and(|it| it.lifecycle.has_passed)
     }
 
     pub(super) fn first_operation_of_recovery(&self) -> Option<usize> {
@@ -229,7 +265,8 @@ impl DisturbedRun {
                 Check::of_reader(Arc::clone(reading), reference, fault, log.iter())
             }
             (None, None) => {
-                let repeats = Repeats::of(&self.crash, cx, fault, &found, &baseline);
+                let repeats = Repeats::of(&self.crash, cx, fault, &found, &baseline)
+                    .filter(|_| !matches!(self.purpose, Purpose::Trial(_)));
                 Check::by_default(
                     reference,
                     fault,
@@ -239,6 +276,7 @@ impl DisturbedRun {
             }
         };
         let first_operation = log.len();
+        let is_shared = self.can_share_pass(cx, fault, &found);
         self.recovery = Some(Recovery {
             fault,
             found: found.clone(),
@@ -246,12 +284,46 @@ impl DisturbedRun {
             first_operation,
             disturbed_operations: first_operation,
             check,
+            is_restoring: matches!(self.purpose, Purpose::Trial(_)),
+            hash_before_check: is_shared.then_some(cx.kernel.world.hash),
         });
-        if !self.has_check {
-            *cx.phase = Phase::Over;
-            return Ok(());
+        match &self.purpose {
+            Purpose::Log => return self.ask_check(cx, found),
+            Purpose::FilesLeft => {}
+            Purpose::Trial(restoration) => {
+                let words = restoration.prepare(cx);
+                return self.start_in_recovery(cx, &words);
+            }
+            Purpose::Verdict => {
+                // Whoever looks at a run wants to see its check.
+                let may_skip =
+                    is_shared && cx.plan.is_of_campaign() && !cx.kernel.world.config.is_traced;
+                match may_skip.then(|| baseline.passes.find(fault, &found)).flatten() {
+                    Some(pass) => self.note_pass(cx, &pass),
+                    None => return self.ask_check(cx, found),
+                }
+            }
         }
-        self.ask_check(cx, found)
+        *cx.phase = Phase::Over;
+        Ok(())
+    }
+
+    /// Whether the verdict follows from the files, and from what the user's judge is told.
+    fn can_share_pass(&self, cx: &Context<'_>, fault: PointFault, found: &Observation) -> bool {
+        let mut log = cx.kernel.world.file_operations.iter();
+        // The disk then has other bytes than the cache.
+        let has_failed_sync = is_error(fault) && log.any(|it| it.is_struck && it.kind.is_sync());
+        let has_ignored_error = is_error(fault) && found.ending.is_success();
+        matches!(self.purpose, Purpose::Verdict)
+            && self.crash.has_own_judge(cx.plan)
+            && cx.plan.triggers.len() == 1
+            && !has_failed_sync
+            && (cx.plan.criteria.check.is_some() || !has_ignored_error)
+    }
+
+    fn note_pass(&mut self, cx: &Context<'_>, pass: &Pass) {
+        self.has_passed = self.report.is_none();
+        note_pass(&mut self.findings, pass, cx.plan.origin.seed, &cx.plan.shown_directory());
     }
 
     /// A command that a second fault has struck runs once more, and only that run is judged.
@@ -265,7 +337,12 @@ impl DisturbedRun {
             let words = self.command().words.clone();
             return self.start_in_recovery(cx, &words);
         }
-        let observed = self.command().observe(cx);
+        let mut observed = self.command().observe(cx);
+        if let Some(recovery) = &mut self.recovery
+            && std::mem::take(&mut recovery.is_restoring)
+        {
+            observed = Observation { files: observed.files, ..recovery.found.clone() };
+        }
         self.ask_check(cx, observed)
     }
 
@@ -280,16 +357,15 @@ impl DisturbedRun {
                 return Ok(());
             }
             CheckStep::Passed(pass) => {
-                note_pass(
-                    &mut self.findings,
-                    &pass,
-                    cx.plan.origin.seed,
-                    &cx.plan.shown_directory(),
-                );
+                if recovery.hash_before_check.is_some() && self.report.is_none() {
+                    baseline.passes.add(recovery.fault, recovery.found.clone(), pass.clone());
+                }
+                self.note_pass(cx, &pass);
             }
+            CheckStep::Failed(_) if matches!(self.purpose, Purpose::Trial(_)) => {}
             CheckStep::Failed(finding) => {
-                let report =
-                    self.report.insert(recovery.report(cx, &finding, &observed, &baseline));
+                let report = recovery.report(&self.crash, cx, &finding, &observed, &baseline);
+                let report = self.report.insert(report);
                 cx.fail_unless_known(report.to_exit())?;
                 self.findings.known.insert(cx.plan.origin.seed);
                 // A file that is set aside must not hide another that the same fault has harmed.
@@ -313,6 +389,7 @@ impl DisturbedRun {
 impl Recovery {
     fn report(
         &self,
+        crash: &CrashPlan,
         cx: &Context<'_>,
         finding: &Finding,
         last_command: &Observation,
@@ -325,6 +402,14 @@ impl Recovery {
             let expected = &baseline.run.end.files;
             checked_paths.retain(|path| last_command.files.get(path) != expected.get(path));
         }
+        let at_fault = LazyCell::new(|| files_at_fault(crash, cx.plan));
+        // A second fault would strike the restoration.
+        let passes_with_restored = |file: &HarmedFile| {
+            cx.plan.triggers.len() == 1
+                && Restoration::all_of(file, at_fault.as_ref())
+                    .into_iter()
+                    .any(|it| DisturbedRun::passes_with(crash, cx.plan, it))
+        };
         let evidence = Evidence {
             folder: &cx.plan.shown_directory(),
             fault: self.fault,
@@ -337,6 +422,7 @@ impl Recovery {
             found: &self.found,
             undisturbed: &baseline.run,
             checked_paths: &checked_paths,
+            passes_with_restored: &passes_with_restored,
         };
         FailureReport::new(finding, &evidence)
     }

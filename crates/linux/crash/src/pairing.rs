@@ -71,14 +71,7 @@ pub(super) fn states_at_fault(
     plan: &Plan,
     bound: usize,
 ) -> Result<LossStates, Error> {
-    let before_end = plan.triggers.first().filter(|trigger| trigger.operation.is_some());
-    let times = Vec::from_iter(before_end.map(|trigger| trigger.at));
-    let undisturbed = Plan { triggers: Vec::new(), ..plan.clone() };
-    let lifecycle = PlainRun::of(crash);
-    let mut probed = probe(&undisturbed, lifecycle, times, move |cx| {
-        cx.kernel.loss_states(MACHINE, bound, |_| false)
-    })?;
-    Ok(probed.at_times.pop().unwrap_or(probed.at_end))
+    PlainRun::look_at_fault(crash, plan, move |cx| cx.kernel.loss_states(MACHINE, bound, |_| false))
 }
 
 /// The operation for which a plan's last trigger waits.
@@ -93,7 +86,7 @@ pub(super) fn struck_operation(crash: &CrashPlan, plan: &Plan) -> Option<FileOpe
 
 /// `None` unless the run passes.
 fn run_for_log(crash: &CrashPlan, plan: &Plan) -> Option<Probed<DisturbedRun, Vec<FileOperation>>> {
-    let probed = probe(plan, DisturbedRun::new(crash), Vec::new(), |cx| {
+    let probed = probe(plan, DisturbedRun::for_log(crash), Vec::new(), |cx| {
         cx.kernel.world.file_operations.iter().cloned().collect()
     });
     probed.ok()

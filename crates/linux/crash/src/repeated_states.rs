@@ -2,8 +2,8 @@
 //! again only once on those.
 //!
 //! Many commands stop at Ctrl-C or at an error without any further change, and so as at a kill. Most
-//! others clean up after both in the same way. A cache of results would find more repeats, but a run
-//! would then depend on which others have come before it. Here that decides only how long it takes.
+//! others clean up after both in the same way. The default check is not told the fault, so they can
+//! all share one second run, whichever job makes it.
 
 use std::ops::Range;
 use std::sync::{Arc, MutexGuard, PoisonError};

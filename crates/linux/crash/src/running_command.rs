@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::SHELL;
 use quorate_linux::kernel::{ExitStatus, JobId};
 use quorate_run_core::front_ends::caller::shell_line;
 use quorate_run_core::plan::Plan;
@@ -45,6 +46,10 @@ pub(super) fn set_up(plan: &Plan, lifecycle: impl Lifecycle + 'static) -> RunSet
         ..usual.rules
     };
     RunSetup { rules, ..usual }
+}
+
+fn executing(words: &[String]) -> String {
+    format!("exec {}", shell_line(words))
 }
 
 pub(super) fn schedule_poll(cx: &mut Context<'_>) {
@@ -116,7 +121,7 @@ impl RunningCommand {
         cx.kernel.world.file_operations.begin_log();
         cx.checks.has_checked = true;
         schedule_poll(cx);
-        let command = RunningCommand::start(cx, words, Cost::up_to(timeout))?;
+        let command = RunningCommand::of_line(cx, words, &executing(words), Cost::up_to(timeout))?;
         if has_terminal {
             cx.kernel.print_to_terminal(command.job);
         }
@@ -128,7 +133,21 @@ impl RunningCommand {
         words: &[String],
         limit: Cost,
     ) -> RunResult<RunningCommand> {
-        let job = cx.start_job(MACHINE, Role::Own, &format!("exec {}", shell_line(words)), 0)?;
+        // Each job begins as a shell, which need not start another.
+        let line = match words {
+            [shell, flag, line] if shell == SHELL && flag == "-c" => line.clone(),
+            _ => executing(words),
+        };
+        RunningCommand::of_line(cx, words, &line, limit)
+    }
+
+    fn of_line(
+        cx: &mut Context<'_>,
+        words: &[String],
+        line: &str,
+        limit: Cost,
+    ) -> RunResult<RunningCommand> {
+        let job = cx.start_job(MACHINE, Role::Own, line, 0)?;
         cx.kernel.processes.keep_status_of_first(job);
         Ok(RunningCommand {
             words: words.to_vec(),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use quorate_base::Error;
 use quorate_engine::Seed;
 use quorate_engine::campaign::Report;
+use quorate_linux::machine_settings::User;
 use quorate_run_core::cluster::Cluster;
 
 use super::findings::SweepFindings;
@@ -55,7 +56,10 @@ impl Sweep {
         let mut planner =
             CrashPlanner::of(&cluster).expect("the cluster is that of a sweep").clone();
         let mut plan = planner.undisturbed_plan(&cluster);
-        pairing::run_undisturbed(&planner.crash, &plan)?;
+        if examination::needs_root(&planner.crash, &plan)? {
+            cluster.description.machines.user = User::Root;
+            plan = planner.undisturbed_plan(&cluster);
+        }
         if examination::needs_terminal(&planner.crash, &plan)? {
             planner.crash.has_terminal = true;
             plan = planner.undisturbed_plan(&cluster);

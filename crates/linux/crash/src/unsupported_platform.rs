@@ -10,6 +10,10 @@ use super::crash_plan::CrashPlan;
 use super::grid::{Grid, Scope};
 use super::survey::Survey;
 
+pub(super) fn needs_root(_: &CrashPlan, _: &Plan) -> Result<bool, Error> {
+    Err(unsupported())
+}
+
 pub(super) fn needs_terminal(_: &CrashPlan, _: &Plan) -> Result<bool, Error> {
     Err(unsupported())
 }

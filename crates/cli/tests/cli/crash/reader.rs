@@ -119,3 +119,19 @@ fn the_reader_gets_no_terminal_even_if_the_command_does() {
     let reader = "if test -t 1; then echo coloured; else cat data; fi";
     results(&folder, &["--faults", "kill", "--read", reader], 1);
 }
+
+#[test]
+fn a_line_that_names_a_file_before_its_first_operation_only_announces_it() {
+    let flags = ["--faults", "power-loss", "--read", "ls copies"];
+    let copy = "cp data copies/$name";
+    for (steps, acknowledges) in
+        [(format!("echo $name; {copy}"), false), (format!("{copy}; echo $name"), true)]
+    {
+        let folder = require!(project(&format!("for name in fig kiwi; do {steps}; done")));
+        folder.write("copies/old", "old\n");
+        let flags = [&flags[..], &["--known-failure=unjudged"]].concat();
+        let found = crash(&folder, &flags);
+        let has_demand = found.stdout.contains("although the command had printed");
+        assert_eq!(has_demand, acknowledges, "{found}");
+    }
+}

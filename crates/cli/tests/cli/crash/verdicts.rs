@@ -5,7 +5,7 @@ use std::process::Command;
 use insta::assert_snapshot;
 use quorate_testing::{need_programs, require};
 
-use super::fixture::{ATOMIC, IN_PLACE, crash, crash_command, project, results};
+use super::fixture::{ATOMIC, IN_PLACE, UNJUDGED, crash, crash_command, project, results};
 use crate::common::{Run, Workdir, finish};
 use crate::transcript::{refusals, transcript};
 
@@ -175,4 +175,51 @@ fn a_refusal_after_a_fault_prevents_a_pass_and_hides_no_failure() {
     }
     let replay = folder.run(&format!("replay {}", faulty.failures[0]["repro"].as_str().unwrap()));
     assert!(replay.stdout.contains("does not prove a fix"), "{replay}");
+}
+
+#[test]
+fn a_mode_or_a_link_that_a_kill_takes_for_good_is_a_failure() {
+    let save = "mode=$(stat -c %a data); cp data t; chmod 600 t; echo new >> t";
+    let relink = "to=$(readlink now) || exit 0";
+    for (script, name) in [
+        (format!("{save}; mv t data; chmod $mode data"), Some("wrong-mode")),
+        (format!("{save}; chmod $mode t; mv t data"), None),
+        (format!("{relink}; rm now; ln -s ./$to now"), Some("lost-link")),
+        (format!("{relink}; ln -sf ./$to next; mv -T next now"), None),
+    ] {
+        let folder = require!(project(&script));
+        std::os::unix::fs::symlink("data", folder.join("now")).unwrap();
+        let found = results(&folder, &["--faults", "kill"], name.is_some().into());
+        let first = found.failures.first().and_then(|it| it["report"]["known_failure"].as_str());
+        assert_eq!(first, name, "{script}");
+    }
+}
+
+#[test]
+fn the_file_is_blamed_whose_restoration_makes_the_check_pass() {
+    let folder = require!(project("exec 3> index; echo new > data; echo entry >&3"));
+    let check = "cat index 2>/dev/null; test -s data || { echo see index; exit 1; }";
+    let found = results(&folder, &["--faults", "kill", "--check", check], 1);
+    assert_eq!(found.failures[0]["message"], "a kill leaves data empty, and the check fails");
+}
+
+#[test]
+fn a_check_is_not_repeated_on_the_same_files_unless_their_times_differ() {
+    let folder = require!(project("echo new >> data; sync data data data data data data"));
+    let check = "dd if=/dev/zero of=/dev/null bs=1 count=2000 2>/dev/null; grep -q old data";
+    let found = results(&folder, &["--faults", "kill", "--samples", "20", "--check", check], 0);
+    let steps = found.summary["events"].as_u64().unwrap();
+    assert!(found.runs().count() > 6 && steps < 4 * 4_000, "{steps}");
+
+    let folder = require!(project("touch other; sync .; touch data; sync .; touch other; sync ."));
+    folder.write("other", "");
+    let check = "grep -q old data && [ -f other ] && ! [ data -nt other ]";
+    results(&folder, &["--faults", "kill", "--samples", "20", "--check", check], 1);
+}
+
+#[test]
+fn a_tool_for_root_runs_as_root_if_its_caller_is() {
+    let folder = require!(project("chown 7 data && echo new >> data"));
+    let is_root = Command::new("id").arg("-u").output().unwrap().stdout == b"0\n";
+    crash(&folder, &["--faults", "kill", UNJUDGED]).expect_code(if is_root { 0 } else { 2 });
 }

@@ -245,6 +245,12 @@ impl Suspects {
         if self.fault == PointFault::PowerLoss {
             return None;
         }
+        // A program may ignore an error of `chmod`, since some file systems have no modes.
+        if !is_error(self.fault)
+            && let Some((kind, path)) = second_run::lost_metadata(files, second_run)
+        {
+            return Some(Finding::new(kind, vec![files.harmed(path)], Some(&second_run.ending)));
+        }
         let mut unknown = self.unknown.iter();
         let path = unknown.find(|path| second_run::trusts_fragment(files, path, second_run))?;
         self.has_found_loss = true;

@@ -28,7 +28,7 @@ pub(super) enum Verdict {
 }
 
 /// How a command has ended, and what it has printed.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Ending {
     /// `None` if a kill or a power loss has stopped it, or if it hangs.
     pub(crate) status: Option<ExitStatus>,
@@ -110,6 +110,10 @@ pub(crate) enum FindingKind {
     WorkNotDone(Undone),
     /// The fault has left a file's data whole, and the second run has destroyed them.
     LostInSecondRun,
+    /// A kill has left a file with another mode, and a second run keeps that.
+    WrongMode,
+    /// A kill has removed a link that was to be replaced, and a second run does not make it again.
+    LostLink,
     /// The second run fails, as the command never does without a fault.
     NoLongerWorks,
     ReaderFails,

@@ -3,7 +3,8 @@
 //! It knows no format. A line is a record, and a word that only one line has is that record's key.
 //!
 //! Lines that vary with the time do not count. If the command prints a key several times, the last
-//! one acknowledges the change.
+//! one acknowledges the change. But a line that names a file before any operation on that file only
+//! announces the work, as those of `cp -v` do.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +32,7 @@ pub(crate) struct Reading {
 
 /// A change that counts once the command has printed a line.
 struct Acknowledgement {
+    key: String,
     printed: String,
     /// How often it has to be printed.
     times: usize,
@@ -58,7 +60,11 @@ impl Reading {
         let varied = varied.filter(Ending::is_success);
         let before = before.filter(Ending::is_success);
         let printed = &reference.once.end.ending;
-        Reading::of_runs(words, before.as_ref(), after, varied.as_ref().unwrap_or(after), printed)
+        let varied = varied.as_ref().unwrap_or(after);
+        let mut reading = Reading::of_runs(words, before.as_ref(), after, varied, printed);
+        let announced = announced_names(reference);
+        reading.acknowledgements.retain(|it| !announced.contains(it.key.as_str()));
+        reading
     }
 
     fn of_runs(
@@ -169,8 +175,28 @@ fn acknowledgements(
     let changes = keyed_changes(old, new, varied).into_iter();
     Vec::from_iter(changes.filter_map(|(key, line, change)| {
         let (printed, times) = *last_mentions.get(key)?;
-        Some(Acknowledgement { printed: printed.to_owned(), times, line: line.to_owned(), change })
+        let [key, printed, line] = [key, printed, line].map(str::to_owned);
+        Some(Acknowledgement { key, printed, times, line, change })
     }))
+}
+
+/// The words of the files' names that the command prints for the last time before it touches them.
+fn announced_names(reference: &Reference) -> BTreeSet<&str> {
+    let mut first_uses = BTreeMap::new();
+    for path in reference.once.history.paths() {
+        let printed = reference.once.history.of(path).printed_before;
+        for word in words_of(path.file_name().and_then(|it| it.to_str()).unwrap_or_default()) {
+            first_uses.entry(word).and_modify(|it| *it = printed.min(*it)).or_insert(printed);
+        }
+    }
+    let mut last_mentions = BTreeMap::new();
+    let mut end = 0;
+    for line in &reference.once.end.ending.output {
+        end += line.len() + 1;
+        last_mentions.extend(words_of(line).map(|word| (word, end)));
+    }
+    first_uses.retain(|word, printed| last_mentions.get(word).is_some_and(|end| *end <= *printed));
+    first_uses.into_keys().collect()
 }
 
 /// Each change with its key and its line.

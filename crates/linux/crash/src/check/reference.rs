@@ -184,6 +184,10 @@ impl Reference {
         run.ending.is_success() || run.ending.status == self.once.end.ending.status
     }
 
+    pub(crate) fn works_twice(&self) -> bool {
+        self.twice().is_some_and(|run| self.has_worked(&run.end))
+    }
+
     /// Shows what a second run does to sound files.
     pub(super) fn twice(&self) -> Option<Arc<ReferenceRun>> {
         self.run(self.within(r#"(exec "$@"); exec "$@""#))

@@ -11,9 +11,11 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_linux::changed_files::FileKind;
+
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::{is_rebuilt, is_restored, judge_text};
-use super::finding::Verdict;
+use super::finding::{FindingKind, Verdict};
 use super::reference::Observation;
 
 /// Each takes a run of the command.
@@ -36,6 +38,28 @@ pub(super) fn destroyed_file<'a>(
     suspects.take(MAX_EXAMINED_FILES).find(|path| {
         judge_text(later, path, second_run) == Some(Verdict::Lost)
             && !is_rebuilt(files, path, second_run)
+    })
+}
+
+/// A path that has lost its mode or its link between two steps of the command, for good.
+pub(super) fn lost_metadata<'a>(
+    files: Comparison<'a>,
+    second_run: &Observation,
+) -> Option<(FindingKind, &'a Path)> {
+    let expected = &files.reference.once.end.files;
+    files.found.files.paths().filter(|path| files.reference.is_wanted(path)).find_map(|path| {
+        let sound = [expected.original(path)?, expected.get(path)?];
+        let harm = |run: &Observation| match run.files.get(path) {
+            None => sound
+                .iter()
+                .all(|it| matches!(it.kind, FileKind::Link(_)))
+                .then_some(FindingKind::LostLink),
+            Some(left) => {
+                sound.iter().all(|it| it.mode != left.mode).then_some(FindingKind::WrongMode)
+            }
+        };
+        let kind = harm(files.found).filter(|kind| harm(second_run) == Some(*kind))?;
+        files.reference.twice().is_some_and(|run| harm(&run.end).is_none()).then_some((kind, path))
     })
 }
 

@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_base::user_text::shell_word;
-use quorate_linux::SHELL;
+use quorate_base::user_text::single_quoted;
 use quorate_linux::fault_points::PointFault;
 use quorate_linux::kernel::ExitStatus;
 
 use super::blind_spots;
 use super::comparison::Comparison;
 use super::finding::{CheckStep, Ending, Finding, FindingKind, Pass};
-use super::reference::{Observation, Reference};
+use super::reference::{Observation, Reference, shell_command};
 
 const OUTPUT_VARIABLE: &str = "QUORATE_OUTPUT";
 /// Linux takes 128 KiB in one argument, and the output is quoted on its way there.
@@ -67,15 +66,12 @@ pub(super) fn command(
     status: Option<i32>,
     ending: &Ending,
 ) -> Vec<String> {
-    vec![
-        SHELL.to_owned(),
-        "-c".to_owned(),
-        format!(r#"export "$@"; exec {SHELL} -c {}"#, shell_word(line)),
-        "check".to_owned(),
-        format!("QUORATE_FAULT={}", fault.map_or("none", PointFault::name)),
-        format!("QUORATE_STATUS={}", status.map_or("none".to_owned(), |it| it.to_string())),
-        format!("{OUTPUT_VARIABLE}={}", last_output(ending)),
-    ]
+    let fault = fault.map_or("none", PointFault::name);
+    let status = status.map_or("none".to_owned(), |it| it.to_string());
+    let output = single_quoted(&last_output(ending));
+    shell_command(&format!(
+        "export QUORATE_FAULT={fault} QUORATE_STATUS={status} {OUTPUT_VARIABLE}={output}; {line}"
+    ))
 }
 
 /// Whether the check, or a script that it names, mentions the variable with the command's output.

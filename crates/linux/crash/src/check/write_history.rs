@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult};
 
 static UNTOUCHED: PathHistory = PathHistory {
+    printed_before: 0,
     changes: 0,
     last_change: 0,
     is_rewritten: false,
@@ -20,6 +21,8 @@ pub(super) struct WriteHistory(BTreeMap<PathBuf, PathHistory>);
 
 #[derive(Default)]
 pub(super) struct PathHistory {
+    /// How many bytes the command had printed before its first operation.
+    pub(super) printed_before: usize,
     /// How many operations have changed what the path holds.
     pub(super) changes: usize,
     /// The number of the last of them.
@@ -63,7 +66,8 @@ impl WriteHistory {
         if let Some(from) = &operation.from {
             self.0.entry(from.clone()).or_default().new_names.insert(operation.path.clone());
         }
-        let path = self.0.entry(operation.path.clone()).or_default();
+        let new = || PathHistory { printed_before: operation.printed_bytes, ..Default::default() };
+        let path = self.0.entry(operation.path.clone()).or_insert_with(new);
         match operation.kind {
             OperationKind::Create => path.is_rewritten = true,
             OperationKind::Truncate => path.is_rewritten |= operation.bytes.end == 0,

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_engine::WorldTime;
 use quorate_linux::fault_points::{FileOperation, OperationKind, OperationResult, PointFault};
 
-use crate::check::{Observation, UndisturbedRun};
+use crate::check::{HarmedFile, Observation, UndisturbedRun};
 use crate::grid::Variant;
 use crate::paths::shown_path;
 
@@ -28,6 +28,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) undisturbed: &'a UndisturbedRun,
     /// The paths that the check, the reader or the second run has looked up.
     pub(crate) checked_paths: &'a BTreeSet<PathBuf>,
+    /// Whether that passes once a sound version of a file is back. Each answer takes a few runs.
+    pub(crate) passes_with_restored: &'a dyn Fn(&HarmedFile) -> bool,
 }
 
 impl<'a> Evidence<'a> {

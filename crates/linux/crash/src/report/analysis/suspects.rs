@@ -1,9 +1,11 @@
 //! Finds the files that may have failed a check, a reader or a second run, which itself only says that something is wrong.
 //!
-//! The suspects are the files that the fault has left lost or half done. Existing files that the
-//! check never looked up are left out, and those that its output names are preferred. If the rest
-//! point to different mistakes, the report lists them and blames none.
+//! The suspects are the files that the fault has left lost or half done, without those that exist
+//! and that the check never looked up. If they point to different mistakes, each is restored in a
+//! further run, the likeliest first. Those count with which the check then passes. If it needs
+//! several files restored, the likeliest stay suspect.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -16,7 +18,9 @@ use crate::check::HarmedFile;
 
 /// Each takes a pass over the log, and a power loss may have harmed thousands of files.
 const MAX_SUSPECTS: usize = 32;
+const MAX_RESTORED_FILES: usize = 6;
 
+#[derive(Clone)]
 pub(super) struct Suspect<'a> {
     /// The harmed file, and then any copy that should have taken over its data.
     pub(super) files: Vec<HarmedFile>,
@@ -28,19 +32,43 @@ pub(super) fn find<'a>(evidence: &Evidence<'a>, output: &[String]) -> Vec<Suspec
     let mut files = affected_files(evidence);
     // A check can miss a file without asking for it, as when it lists a folder.
     files.retain(|it| it.found.is_none() || evidence.checked_paths.contains(&it.path));
-    prefer(&mut files, |it| {
-        it.path
-            .file_name()
-            .is_some_and(|name| output.iter().any(|line| names(line, &name.to_string_lossy())))
-    });
-    prefer(&mut files, |it| evidence.checked_paths.contains(&it.path));
-    // Temporary files are left over at nearly every point.
-    prefer(&mut files, |it| it.before.is_some() || it.expected.is_some());
-    prefer(&mut files, is_damaged);
-    Vec::from_iter(files.into_iter().take(MAX_SUSPECTS).map(|file| {
+    let likelihood = |file: &HarmedFile| likelihood(file, evidence, output);
+    files.sort_by_cached_key(|file| Reverse(likelihood(file)));
+    let mut all = Vec::from_iter(files.into_iter().take(MAX_SUSPECTS).map(|file| {
         let files = Vec::from_iter(removed_original(&file, evidence).into_iter().chain([file]));
         Suspect { diagnosis: Diagnosis::of(&files, evidence), files }
-    }))
+    }));
+    let rank = |suspect: &Suspect<'_>| likelihood(suspect.own_file());
+    let mistake = |suspect: &Suspect<'_>| suspect.diagnosis.map(|it| it.mistake);
+    let is_open = all.iter().any(|it| mistake(it) != mistake(&all[0]));
+    let tried = &all[..if is_open { all.len().min(MAX_RESTORED_FILES) } else { 0 }];
+    for equals in tried.chunk_by(|one, other| rank(one) == rank(other)) {
+        let proven = equals.iter().filter(|it| (evidence.passes_with_restored)(it.own_file()));
+        if let proven @ [_, ..] = &Vec::from_iter(proven.cloned())[..] {
+            return proven.to_vec();
+        }
+    }
+    let best = all.first().map(rank);
+    all.retain(|it| Some(rank(it)) == best);
+    all
+}
+
+impl Suspect<'_> {
+    fn own_file(&self) -> &HarmedFile {
+        self.files.last().expect("it has a file")
+    }
+}
+
+/// The signs against a file, with the strongest first.
+fn likelihood(file: &HarmedFile, evidence: &Evidence<'_>, output: &[String]) -> [bool; 4] {
+    let name = file.path.file_name().map(|name| name.to_string_lossy());
+    [
+        name.is_some_and(|name| output.iter().any(|line| names(line, &name))),
+        evidence.checked_paths.contains(&file.path),
+        // Temporary files are left over at nearly every point.
+        file.before.is_some() || file.expected.is_some(),
+        is_damaged(file),
+    ]
 }
 
 /// The files that are damaged, or that lack a change which the command has made or tried.
@@ -89,11 +117,4 @@ fn names(line: &str, name: &str) -> bool {
         let after = line[at + name.len()..].trim_start_matches('.');
         !line[..at].ends_with(is_of_name) && !after.starts_with(is_of_name)
     })
-}
-
-/// Keeps only the files with a property, if there are any.
-fn prefer(files: &mut Vec<HarmedFile>, has_property: impl Fn(&HarmedFile) -> bool) {
-    if files.iter().any(&has_property) {
-        files.retain(has_property);
-    }
 }

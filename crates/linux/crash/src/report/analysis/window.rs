@@ -24,11 +24,15 @@ pub(super) fn of(
 ) -> Vec<WindowEntry> {
     let histories = files.iter().flat_map(|file| evidence.history_of(&file.path));
     let numbers = BTreeSet::from_iter(histories.chain(mistake).map(|it| it.number));
+    // A power loss that has taken nothing from these files has done its harm through another.
+    let mut lost = evidence.operations.iter().filter(|it| it.is_lost).map(|it| it.number);
+    let other_loss = lost.clone().next().filter(|_| !lost.any(|it| numbers.contains(&it)));
     let relevant = evidence.operations.iter().filter(|it| {
         let follows_first = numbers.first().is_some_and(|first| *first < it.number);
         numbers.is_empty()
             || numbers.contains(&it.number)
             || it.is_struck
+            || Some(it.number) == other_loss
             || it.number >= evidence.recovery_start && discards(it)
             || follows_first && syncs_name_of(it, files)
     });

@@ -3,10 +3,11 @@
 //! All roles are written as async code. For blocking closures that code never has to wait for a
 //! waker, so one poll runs it to its end.
 
+use std::collections::VecDeque;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, mpsc};
 use std::task::{Context, Poll, Waker};
-use std::{future, thread};
+use std::{future, io, thread};
 
 /// All that one simulated machine does, for your runtime's `block_on`. See
 /// [`Cluster::with_runtime`](crate::Cluster::with_runtime).
@@ -34,6 +35,17 @@ impl Executor<'_> {
         thread::spawn(move || calls.into_iter().for_each(|call| call()));
         Waiter(Some(sender))
     }
+
+    pub(super) fn input(&self) -> Input {
+        let Executor::Runtime(_) = self else { return Input(None) };
+        let lines = Arc::new(Handover::new());
+        let theirs = Arc::clone(&lines);
+        thread::spawn(move || {
+            io::stdin().lines().for_each(|line| theirs.give(Some(line)));
+            theirs.give(None);
+        });
+        Input(Some(lines))
+    }
 }
 
 type Call = Box<dyn FnOnce() + Send>;
@@ -48,30 +60,51 @@ impl Waiter {
         call: impl FnOnce() -> T + Send + 'static,
     ) -> T {
         let Some(helper) = &self.0 else { return call() };
-        let handover = Arc::new(Mutex::new(Handover { result: None, waker: None }));
+        let handover = Arc::new(Handover::new());
         let theirs = Arc::clone(&handover);
-        let sent = helper.send(Box::new(move || Handover::complete(&theirs, call())));
+        let sent = helper.send(Box::new(move || theirs.give(call())));
         sent.expect("the helper lives as long as its sender");
-        future::poll_fn(|context| {
-            let mut handover = handover.lock().expect("nothing panics under this lock");
-            handover.waker = Some(context.waker().clone());
-            handover.result.take().map_or(Poll::Pending, Poll::Ready)
-        })
-        .await
+        handover.take().await
     }
 }
 
-struct Handover<T> {
-    result: Option<T>,
-    waker: Option<Waker>,
+type Line = Option<io::Result<String>>;
+
+/// The lines of the standard input. Under a runtime a thread reads them as they come, since asking
+/// it for each would cost two more system calls.
+pub(super) struct Input(Option<Arc<Handover<Line>>>);
+
+impl Input {
+    pub(super) async fn next_line(&self) -> Line {
+        match &self.0 {
+            Some(lines) => lines.take().await,
+            None => io::stdin().lines().next(),
+        }
+    }
 }
 
+/// Passes values from a thread to a task.
+struct Handover<T>(Mutex<(VecDeque<T>, Option<Waker>)>);
+
 impl<T> Handover<T> {
-    fn complete(shared: &Mutex<Handover<T>>, result: T) {
-        let mut handover = shared.lock().expect("nothing panics under this lock");
-        handover.result = Some(result);
-        let waker = handover.waker.take();
-        drop(handover);
+    fn new() -> Self {
+        Handover(Mutex::default())
+    }
+
+    fn give(&self, value: T) {
+        let mut shared = self.0.lock().expect("nothing panics under this lock");
+        shared.0.push_back(value);
+        let waker = shared.1.take();
+        drop(shared);
         waker.into_iter().for_each(Waker::wake);
+    }
+
+    async fn take(&self) -> T {
+        future::poll_fn(|context| {
+            let (values, waker) = &mut *self.0.lock().expect("nothing panics under this lock");
+            *waker = values.is_empty().then(|| context.waker().clone());
+            values.pop_front().map_or(Poll::Pending, Poll::Ready)
+        })
+        .await
     }
 }

@@ -59,8 +59,8 @@ pub(super) async fn answer_operations<O: Operation>(
     mut perform: impl AsyncFnMut(O) -> Result<Answer>,
 ) -> Result {
     let mut answers = OpenOptions::new().write(true).open("/dev/fd/3")?;
-    let waiter = stage.executor.waiter();
-    while let Some(line) = waiter.wait_for(|| io::stdin().lines().next()).await {
+    let input = stage.executor.input();
+    while let Some(line) = input.next_line().await {
         let line: Value = serde_json::from_str(&line?)?;
         let Some(operation) = O::parse(&line) else {
             panic!(

@@ -289,7 +289,9 @@ impl<M: Model> Search<'_, M> {
         let script = self.files.role_script();
         let case = case.to_string();
         let role = if self.sweeps_creation.get() { CHECK_ROLE } else { CHECK_CREATED_ROLE };
-        let check = [&script, role, SIMULATED_FOLDER, &case].map(shell_word).join(" ");
+        // The check's own shell reads the script, which saves the start of another.
+        let arguments = [role, SIMULATED_FOLDER, &case].map(shell_word).join(" ");
+        let check = format!("set -- {arguments}; . {}", shell_word(&script));
         let faults = Vec::from_iter(faults.iter().map(|fault| fault.name())).join(",");
         let flags = [self.settings.flags(), self.options.flags()].concat();
         let mut words = vec!["crash", "--faults", &faults, "--check", &check, "--out", &out];

@@ -9,7 +9,7 @@ use quorate_base::Error;
 use quorate_base::advice::Setting;
 use quorate_base::user_text::shell_path;
 use quorate_cli_core::campaign::{
-    self, CampaignArgs, CampaignFindings, ClusterDetail, SummaryList, junit,
+    self, CampaignArgs, CampaignFindings, ClusterDetail, SummaryList,
 };
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::help::heading;
@@ -80,7 +80,7 @@ pub(crate) struct RunArgs {
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     // A single run of a cluster can take minutes.
     Progress::add_detail(|| LiveStatus::of_oldest_run().map(|status| status.to_string()));
-    junit::recording_errors(args.campaign.junit.as_deref(), "run", || run_campaign(args, output))
+    args.campaign.recording_errors("run", output, || run_campaign(args, output))
 }
 
 fn run_campaign(args: &RunArgs, output: &Output) -> Result<Exit, Error> {

@@ -220,3 +220,16 @@ fn a_merge_has_the_error_of_a_shard_that_could_not_run() {
     let merged = folder.run("run --merge all --wait 1h").expect_code(2);
     assert!(merged.stderr.contains("error: shard 1/1: "), "{merged}");
 }
+
+#[test]
+fn a_merge_shows_no_old_results_of_a_shard_that_has_failed_before_its_campaign() {
+    let folder = require!(folder());
+    for number in [1, 2] {
+        shard(&folder, number, "--runs 2 --shared all --wait 1ms");
+    }
+    folder.run("run --merge all").expect_code(0);
+    folder.write("cluster.toml", "no cluster");
+    folder.run(&shard_command(2, "--runs 4 --shared all --continue")).expect_code(2);
+    let merged = folder.run("run --merge all").expect_code(2);
+    assert!(merged.stderr.contains("shard 2/2"), "{merged}");
+}

@@ -192,6 +192,28 @@ impl CampaignArgs {
         Ok(Some(Record::read(&Record::find(path)?)?))
     }
 
+    /// Runs a command that has this campaign. If it ends with an error, even before the campaign, the
+    /// JUnit file and a later merge say so instead of showing earlier results.
+    pub fn recording_errors(
+        &self,
+        name: &str,
+        output: &Output,
+        command: impl FnOnce() -> Result<Exit, Error>,
+    ) -> Result<Exit, Error> {
+        junit::recording_errors(self.junit.as_deref(), name, command)
+            .inspect_err(|error| self.record_error(error, output))
+    }
+
+    /// Replaces the ending of a shard's earlier start, which a merge would take for that of this one.
+    fn record_error(&self, error: &Error, output: &Output) {
+        let folder = self.shard_folder().filter(|folder| folder.record().exists());
+        let Some((folder, shard)) = folder.zip(self.shard) else { return };
+        let ending = Ending { shard, launch: self.launch.clone(), error: Some(error.what.clone()) };
+        if let Err(error) = folder.write_ending(&ending) {
+            output.warning(format_args!("{}: cannot write: {error}", folder.path().display()));
+        }
+    }
+
     fn shard_folder(&self) -> Option<ShardFolder> {
         Some(ShardFolder::new(self.shared.as_ref()?, self.shard?.number()))
     }
@@ -244,7 +266,7 @@ impl<F> Default for Extras<'_, F> {
 }
 
 /// Runs a campaign and prints its summary, or merges campaigns. Without `--runs` and `--for`, each
-/// subject gets `default_seeds`. A command calls this within [`junit::recording_errors`].
+/// subject gets `default_seeds`. A command calls this within [`CampaignArgs::recording_errors`].
 pub fn run<S: Subject + 'static, F: Findings>(
     names: Vec<String>,
     default_seeds: u64,
@@ -298,7 +320,7 @@ pub fn run_with<S: Subject + 'static, F: Findings>(
     let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args, reporter.and_then(|it| it.facts().all_runs))?,
         None => begin(names, default_seeds, find, args)
-            .inspect_err(|error| record_refusal(args, error, output))?,
+            .inspect_err(|error| args.record_error(error, output))?,
     };
     campaign.searches = searches::pooled(&campaign.searches, &campaign.report, pool)?;
     if let Some(known) = campaign.searches.read(searches::discoveries).filter(|_| !pool.is_empty())
@@ -401,16 +423,6 @@ fn report_flags(junit: Option<&Path>, lcov: Option<&Path>) -> String {
     let junit = junit.map(|file| format!(" --junit {}", shell_path(file)));
     let lcov = lcov.map(|file| format!(" --lcov {}", shell_path(file)));
     junit.into_iter().chain(lcov).collect()
-}
-
-/// Replaces the ending of a shard's earlier start, which a merge would take for that of this one.
-fn record_refusal(args: &CampaignArgs, error: &Error, output: &Output) {
-    let folder = args.shard_folder().filter(|folder| folder.record().exists());
-    let Some((folder, shard)) = folder.zip(args.shard) else { return };
-    let ending = Ending { shard, launch: args.launch.clone(), error: Some(error.what.clone()) };
-    if let Err(error) = folder.write_ending(&ending) {
-        output.warning(format_args!("{}: cannot write: {error}", folder.path().display()));
-    }
 }
 
 fn begin<S: Subject>(

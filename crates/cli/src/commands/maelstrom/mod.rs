@@ -8,7 +8,7 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use quorate_base::{Error, files};
-use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, junit};
+use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::{Record, Report};
@@ -68,9 +68,7 @@ struct TestArgs {
 pub(crate) fn run(args: &MaelstromArgs, output: &Output) -> Result<Exit, Error> {
     match &args.command {
         Command::Test(args) => {
-            junit::recording_errors(args.campaign.junit.as_deref(), "maelstrom", || {
-                test(args, output)
-            })
+            args.campaign.recording_errors("maelstrom", output, || test(args, output))
         }
         Command::Serve { .. } => {
             output.message(

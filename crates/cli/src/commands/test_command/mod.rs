@@ -21,7 +21,7 @@ use std::path::Path;
 
 use quorate_base::Error;
 use quorate_base::counts::plural;
-use quorate_cli_core::campaign::{self, CampaignArgs, Extras, junit};
+use quorate_cli_core::campaign::{self, CampaignArgs, Extras};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
@@ -49,13 +49,11 @@ pub(crate) fn run(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         return verify::run(failure, args, output);
     }
     let command = args.command.join(" ");
-    let junit = args.campaign().junit;
-    args.selection.refuse_as_output(junit.as_deref())?;
+    let options = args.campaign();
+    args.selection.refuse_as_output(options.junit.as_deref())?;
     // Our own file may lie in a folder that this reads.
     let request = args.selection.request();
-    junit::recording_errors(junit.as_deref(), &command, || {
-        run_campaign(args, request?.as_ref(), output)
-    })
+    options.recording_errors(&command, output, || run_campaign(args, request?.as_ref(), output))
 }
 
 fn run_campaign(

@@ -21,7 +21,9 @@ pub(super) fn needs_root(crash: &CrashPlan, plan: &Plan) -> Result<bool, Error> 
     if plan.project.host.user() != 0 {
         return ordinary.map(|_| false);
     }
-    let works_again = |it: &Baseline| crash.has_own_judge(plan) || it.reference.works_twice();
+    let works_again = |it: &Baseline| {
+        it.run.end.ending.is_success() && (crash.has_own_judge(plan) || it.reference.works_twice())
+    };
     let mut as_root = plan.clone();
     as_root.machines.user = User::Root;
     match ordinary {

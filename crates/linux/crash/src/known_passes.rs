@@ -1,7 +1,7 @@
 //! Remembers the files that the user's check or reader has passed, since many faults leave the same.
 //!
 //! A pass counts again only if the judge would be told the same, and would find the same files with
-//! their times in the same order. A failure is never remembered, so no replay depends on this.
+//! the same metadata, and their times in the same order. A failure is never remembered, so no replay depends on this.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -27,7 +27,7 @@ impl KnownPasses {
         let is_same = |known: &&KnownPass| {
             known.fault == fault
                 && known.found.ending == found.ending
-                && known.found.files.by_age() == found.files.by_age()
+                && known.found.files.details() == found.files.details()
                 && known.found.has_files(&found.files)
         };
         self.all().iter().find(is_same).map(|known| known.pass.clone())

@@ -32,7 +32,27 @@ pub struct ChangedFiles {
     pub(crate) origins: BTreeMap<PathBuf, Option<PathBuf>>,
     /// The host's files that have names to which no path has led, by their devices and inodes.
     pub(crate) hard_links: BTreeMap<(u64, u64), FileVersion>,
+    pub(crate) details: Details,
+}
+
+/// What a program can see of the files besides their [versions](FileVersion).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Details {
+    /// The files that have got a new time of modification, with the oldest first.
     pub(crate) by_age: Vec<PathBuf>,
+    /// Of the files that the run has changed in any way.
+    pub(crate) metadata: BTreeMap<PathBuf, Metadata>,
+    /// The files of the machine's own folders, such as `/dev/shm`.
+    pub(crate) own_files: BTreeMap<PathBuf, FileVersion>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Metadata {
+    pub(crate) owner: (u32, u32),
+    pub(crate) names: usize,
+    pub(crate) extended: Vec<(Vec<u8>, Arc<[u8]>)>,
+    /// Its time of modification, unless that is just when it was changed.
+    pub(crate) set_time: Option<i128>,
 }
 
 /// What a path names. Owners and times are left out.
@@ -72,9 +92,8 @@ impl ChangedFiles {
         self.changes.keys().map(PathBuf::as_path)
     }
 
-    /// The files that have got a new time of modification, with the oldest first.
-    pub fn by_age(&self) -> &[PathBuf] {
-        &self.by_age
+    pub fn details(&self) -> &Details {
+        &self.details
     }
 
     /// What the machine has at any path, changed or not.

@@ -135,3 +135,10 @@ fn a_line_that_names_a_file_before_its_first_operation_only_announces_it() {
         assert_eq!(has_demand, acknowledges, "{found}");
     }
 }
+
+#[test]
+fn a_later_file_with_a_key_in_its_name_cancels_no_acknowledgement() {
+    let folder =
+        require!(project("echo plums >> data; echo added plums; sync data; : > plums.done"));
+    results(&folder, &["--faults", "power-loss", "--read", "grep -a '^[a-z]' data"], 1);
+}

@@ -218,8 +218,25 @@ fn a_check_is_not_repeated_on_the_same_files_unless_their_times_differ() {
 }
 
 #[test]
+fn a_check_is_repeated_if_only_a_date_a_hard_link_or_another_mount_differs() {
+    for (harm, repair, check) in [
+        ("touch -d @0 data", "touch data", "[ $(stat -c %Y data) != 0 ]"),
+        ("ln -f data other", "cp data t; mv t other", "[ $(stat -c %h data) = 1 ]"),
+        ("mkdir /dev/shm/lock", "rmdir /dev/shm/lock", "[ ! -e /dev/shm/lock ]"),
+    ] {
+        let folder = require!(project(&format!(
+            "cp data other; touch data other; sync .; {harm}; sync .; {repair}"
+        )));
+        let check = format!("grep -q old data && {check}");
+        results(&folder, &["--faults", "kill", "--samples", "20", "--check", &check], 1);
+    }
+}
+
+#[test]
 fn a_tool_for_root_runs_as_root_if_its_caller_is() {
     let folder = require!(project("chown 7 data && echo new >> data"));
     let is_root = Command::new("id").arg("-u").output().unwrap().stdout == b"0\n";
     crash(&folder, &["--faults", "kill", UNJUDGED]).expect_code(if is_root { 0 } else { 2 });
+    let folder = require!(project("echo new >> data && chown 7 data"));
+    crash(&folder, &["--faults", "kill", UNJUDGED]).expect_code(if is_root { 0 } else { 3 });
 }

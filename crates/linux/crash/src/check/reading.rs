@@ -180,22 +180,26 @@ fn acknowledgements(
     }))
 }
 
-/// The words of the files' names that the command prints for the last time before it touches them.
+/// The words of the files' names that the command prints for the last time as a part of such a name,
+/// and before it touches any of those files.
 fn announced_names(reference: &Reference) -> BTreeSet<&str> {
     let mut first_uses = BTreeMap::new();
     for path in reference.once.history.paths() {
-        let printed = reference.once.history.of(path).printed_before;
-        for word in words_of(path.file_name().and_then(|it| it.to_str()).unwrap_or_default()) {
-            first_uses.entry(word).and_modify(|it| *it = printed.min(*it)).or_insert(printed);
+        let name = path.file_name().and_then(|it| it.to_str()).unwrap_or_default();
+        let first = (reference.once.history.of(path).printed_before, name);
+        for word in words_of(name) {
+            first_uses.entry(word).and_modify(|it| *it = first.min(*it)).or_insert(first);
         }
     }
     let mut last_mentions = BTreeMap::new();
     let mut end = 0;
     for line in &reference.once.end.ending.output {
         end += line.len() + 1;
-        last_mentions.extend(words_of(line).map(|word| (word, end)));
+        last_mentions.extend(words_of(line).map(|word| (word, (end, line))));
     }
-    first_uses.retain(|word, printed| last_mentions.get(word).is_some_and(|end| *end <= *printed));
+    first_uses.retain(|word, (printed, name)| {
+        last_mentions.get(word).is_some_and(|(end, line)| end <= printed && line.contains(*name))
+    });
     first_uses.into_keys().collect()
 }
 

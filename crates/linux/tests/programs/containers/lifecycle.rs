@@ -220,5 +220,7 @@ x-quorate: {{length: 100ms, settle: 30m, faults: {{}}, leave_out: [stall]}}"
         )
     };
     assert_eq!(output_of(&text("sh -c 'echo up; exec sleep 999'")), ["up", "up"]);
-    assert_fails(&text("sleep 99"), &["box has ended with exit code 0"]);
+    for command in ["sleep 99", "sh -c 'sleep 700; sleep 1'"] {
+        assert_fails(&text(command), &["box has ended with exit code 0"]);
+    }
 }

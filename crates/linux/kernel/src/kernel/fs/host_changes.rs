@@ -5,12 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Storage;
-use super::inode::{Inode, InodeKind, SuperblockId};
+use super::inode::{Inode, InodeId, InodeKind, SuperblockId};
 use super::layer::times_at;
 use super::mounts::Mounts;
 use super::tree::Tree;
-use crate::changed_files::{ChangedFiles, FileBytes, FileKind, FileVersion};
+use crate::changed_files::{ChangedFiles, FileBytes, FileKind, FileVersion, Metadata};
 use crate::host_files::HostFiles;
+
+/// A time of modification that is further from the last change may have been set by a program.
+const MAX_LAG_NANOS: i128 = 1_000_000_000;
 
 impl Storage {
     /// The files on the disk into which programs could have stored without a system call.
@@ -30,6 +33,9 @@ impl Tree {
             hidden: mounts.view.unlisted.clone(),
             ..ChangedFiles::default()
         };
+        let own = self.walk(InodeId::ROOT).into_iter();
+        files.details.own_files =
+            own.map(|(path, id)| (path, version_of(&self[id], &mounts.host))).collect();
         let Some(root) = self.imported(mounts.layer, Path::new("/")) else { return files };
         let mut versions = BTreeMap::new();
         let mut in_place = BTreeSet::new();
@@ -39,6 +45,7 @@ impl Tree {
             if inode.has_new_time() {
                 times.insert((inode.times.modified, path.clone()));
             }
+            files.details.metadata.extend(inode.new_metadata().map(|it| (path.clone(), it)));
             let is_in_place = !inode.was_moved()
                 && self.parent(id).is_none_or(|parent| in_place.contains(&parent));
             if is_in_place {
@@ -63,7 +70,7 @@ impl Tree {
             }
         }
         files.add(versions);
-        files.by_age = times.into_iter().map(|(_, path)| path).collect();
+        files.details.by_age = times.into_iter().map(|(_, path)| path).collect();
         files
     }
 
@@ -94,6 +101,18 @@ impl Inode {
     /// False only if it has just the entry by which it was imported.
     pub(super) fn was_moved(&self) -> bool {
         self.lower.is_none() || self.names.len() > 1 || self.last_directory.is_some()
+    }
+
+    /// `None` if nothing has changed since it was imported.
+    fn new_metadata(&self) -> Option<Metadata> {
+        let original = self.lower.as_ref().map(|lower| times_at(lower.attributes.modified));
+        let lag = self.times.changed - self.times.modified;
+        original.is_none_or(|it| it.changed != self.times.changed).then(|| Metadata {
+            owner: (self.user, self.group),
+            names: self.names.len(),
+            extended: self.extended.clone(),
+            set_time: (!(0..=MAX_LAG_NANOS).contains(&lag)).then_some(self.times.modified),
+        })
     }
 
     fn has_new_time(&self) -> bool {

@@ -1,8 +1,10 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
 use std::path::Path;
+use std::time::Duration;
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS};
+use quorate_base::units::{Syntax, parse_duration};
 use quorate_engine::{Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
@@ -20,7 +22,7 @@ const MAX_BACKOFF: Nanos = Nanos::from_secs(60);
 /// starts each container that has failed, whatever its policy.
 const NEXT_UP_DELAY: Nanos = Nanos::from_secs(5);
 /// Nobody waits this long for a container that is meant to end.
-const MIN_ENDLESS_SLEEP: Nanos = Nanos::from_secs(600);
+const MIN_ENDLESS_SLEEP: Duration = Duration::from_secs(600);
 /// No program ends by one of these on purpose, so a restart policy does not excuse them.
 const CRASH_SIGNALS: [i32; 4] = [SIGBUS, SIGFPE, SIGILL, SIGSEGV];
 /// A shell or an init exits with this plus the signal that has ended its child.
@@ -101,9 +103,13 @@ impl Service {
     /// Whether only a long `sleep` has kept its container up. Its author means that to last for ever,
     /// but a run can have days of simulated time.
     fn has_slept_out(&self, cx: &Context<'_>, id: NodeId) -> bool {
-        let mut words = main_of(cx, id).arguments.iter().flat_map(|it| it.split_whitespace());
-        words.nth_back(1).is_some_and(|program| Path::new(program).ends_with("sleep"))
-            && self.started.is_some_and(|time| cx.now().since(time) >= MIN_ENDLESS_SLEEP)
+        let words = main_of(cx, id).arguments.iter().flat_map(|it| it.split_whitespace());
+        let [.., program, time] = Vec::from_iter(words)[..] else { return false };
+        let time = parse_duration(time, Syntax::Lenient)
+            .or_else(|| time.parse().ok().map(Duration::from_secs));
+        let slept = self.started.map(|started| cx.now().since(started).as_nanos().into());
+        Path::new(program).ends_with("sleep")
+            && time.is_some_and(|time| time >= MIN_ENDLESS_SLEEP && slept >= Some(time.as_nanos()))
     }
 
     /// Whether it starts again although it has no policy. The campaign is then in doubt, unless another

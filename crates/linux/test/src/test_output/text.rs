@@ -8,7 +8,8 @@ use quorate_run_core::failures::printed_errors::quote;
 pub(super) const MAX_MESSAGE_LINES: usize = 12;
 
 pub(super) fn without_colours(line: &str) -> Cow<'_, str> {
-    let Some((start, rest)) = split_at_marker(line, "\x1b[") else { return line.into() };
+    let coloured = line.as_bytes().contains(&0x1b).then(|| line.split_once("\x1b["));
+    let Some((start, rest)) = coloured.flatten() else { return line.into() };
     // A control sequence ends with its first letter.
     let ends =
         rest.split("\x1b[").filter_map(|it| it.split_once(|c: char| c.is_ascii_alphabetic()));

@@ -23,7 +23,7 @@ use quorate_run_core::simulation::{Run, trial};
 const LIMIT_SHARE: u64 = 5;
 const MAX_KINDS: usize = 16;
 /// A computation that a test waits for gets this many times the limit.
-const PATIENCE: u64 = 4;
+const PATIENT_LIMITS: u64 = 4;
 
 /// How all runs of a test treat its threads that compute.
 #[derive(Clone, Debug, Default)]
@@ -79,7 +79,7 @@ pub(super) fn find(mut plan: Plan) -> Option<(Computing, Run)> {
 pub(super) fn reconsider(failed: Plan) -> Option<(Computing, Run)> {
     let (mut patient, mut paced) = (failed.clone(), failed);
     patient.threads.computing.clear();
-    patient.machines.spin_limit = patient.machines.spin_limit * PATIENCE;
+    patient.machines.spin_limit = patient.machines.spin_limit * PATIENT_LIMITS;
     paced.threads.computing.iter_mut().for_each(|it| it.keeps_pace = true);
     [patient, paced].into_iter().find_map(|plan| {
         let computing = Computing::of(&plan);

@@ -24,6 +24,8 @@ pub(super) struct Credit {
     /// The watcher for which the credit is reserved. It is waiting or catching up.
     reserved: Option<(Rank, WatchId)>,
     last_rank: Rank,
+    /// Whether the client has brought it above zero since the last round of progress notifications.
+    pub(super) was_refilled: bool,
 }
 
 impl Credit {
@@ -68,6 +70,7 @@ impl Watches {
     pub fn add_credit(&mut self, stream: StreamId, bytes: u64) {
         let credit = &mut self.streams.entry(stream).or_default().credit;
         credit.bytes = credit.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
+        credit.was_refilled |= credit.is_left();
         if credit.can_resume() {
             self.with_credit.insert(stream);
         }

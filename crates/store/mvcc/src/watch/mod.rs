@@ -301,20 +301,21 @@ impl Watches {
     }
 
     /// Sends progress notifications to the watches that asked for them and were sent nothing since
-    /// the last call. To be called every few minutes.
+    /// the last call. To be called every few minutes. A stream whose client has stopped reading gets
+    /// none, but one whose other watches take all credit at once does.
     pub fn notify_progress(&mut self) {
         let mut due = Vec::new();
         for (id, watcher) in &mut self.watchers {
             let is_quiet = std::mem::replace(&mut watcher.is_quiet, true);
             let has_begun = watcher.request.start.is_none_or(|start| start <= self.head);
             let is_due = watcher.request.progress && is_quiet && has_begun;
-            if is_due
-                && watcher.state == WatcherState::Synced
-                && self.streams[&id.stream].credit.is_left()
-            {
+            let credit = &self.streams[&id.stream].credit;
+            let is_read = credit.is_left() || credit.was_refilled;
+            if is_due && watcher.state == WatcherState::Synced && is_read {
                 due.push(*id);
             }
         }
+        self.streams.values_mut().for_each(|stream| stream.credit.was_refilled = false);
         for WatcherId { stream, watch } in due {
             self.respond(stream, watch, WatchNews::Progress);
         }

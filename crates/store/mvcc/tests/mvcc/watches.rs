@@ -223,6 +223,20 @@ fn guarantee_20_idle_watches_that_asked_for_progress_are_sent_it_periodically() 
 }
 
 #[test]
+fn an_idle_watch_is_notified_beside_a_busy_one_for_as_long_as_its_client_reads() {
+    let mut watched = Watched::new();
+    watched.watch(OTHER, WatchRequest { progress: true, ..keys("b", "") });
+    watched.watch(OTHER, keys("a", ""));
+    watched.watches.add_credit(OTHER, 1_000);
+    watched.write(&"a+ ".repeat(50));
+    watched.sent();
+    watched.watches.notify_progress();
+    assert_eq!(watched.sent(), ["2.0: at 51"]);
+    watched.watches.notify_progress();
+    assert!(watched.sent().is_empty(), "nothing was read since");
+}
+
+#[test]
 fn guarantee_21_events_have_the_filters_and_previous_values_of_the_request() {
     let mut watched = Watched::new();
     watched.write("a+ a+");

@@ -21,6 +21,8 @@ pub(super) type WatcherId = (StreamId, WatchId);
 #[derive(Default)]
 pub(super) struct Stream {
     pub(super) credit: i64,
+    /// Whether it has got out of debt since the last round of progress notifications.
+    pub(super) was_refilled: bool,
     /// Whether it has had ample credit from the start, so that none of its watchers ever waits.
     pub(super) is_fast: bool,
     pub(super) awaits_progress: bool,

@@ -153,7 +153,9 @@ impl WatchDrill {
     }
 
     pub(super) fn grant(&mut self, stream: StreamId, bytes: u64) {
-        self.stream(stream).credit += bytes.min(AMPLE_CREDIT) as i64;
+        let known = self.stream(stream);
+        known.credit += bytes.min(AMPLE_CREDIT) as i64;
+        known.was_refilled |= known.credit > 0;
         self.watches.add_credit(stream, bytes);
     }
 
@@ -170,7 +172,8 @@ impl WatchDrill {
         self.watches.notify_progress();
         let due = self.watchers.iter().filter(|(id, watcher)| {
             let is_quiet = watcher.request.progress && !watcher.has_heard;
-            is_quiet && self.is_current(watcher) && self.streams[&id.0].credit > 0
+            let stream = &self.streams[&id.0];
+            is_quiet && self.is_current(watcher) && (stream.credit > 0 || stream.was_refilled)
         });
         let due = Vec::from_iter(due.map(|(id, _)| (*id, WatchNews::Progress)));
         let mut told = Vec::new();
@@ -180,6 +183,7 @@ impl WatchDrill {
         told.sort_by_key(|(id, _)| *id);
         same("progress-notifications", told, due)?;
         self.watchers.values_mut().for_each(|watcher| watcher.has_heard = false);
+        self.streams.values_mut().for_each(|stream| stream.was_refilled = false);
         self.receive(drill).map(drop)
     }
 

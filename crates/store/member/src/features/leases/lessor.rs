@@ -56,6 +56,8 @@ struct LeaderState {
     entries: VecDeque<(LogIndex, LeaseId)>,
     /// `Ok`: the position in the current round of checkpoints. `Err`: when the next round begins.
     checkpoints: Result<Cursor, Time>,
+    /// The position before the last batch of checkpoints.
+    last_batch: Cursor,
     /// All that was committed at this time is applied.
     applied_as_of: Time,
     /// A later time, and the commit index then.
@@ -105,6 +107,7 @@ impl Lessor {
             in_flight: BTreeMap::new(),
             entries: VecDeque::new(),
             checkpoints: Err(Time(since.0.saturating_add(self.checkpoint_ns))),
+            last_batch: None,
             applied_as_of: since,
             awaited: (since, LogIndex::ZERO),
         });
@@ -252,7 +255,16 @@ impl Lessor {
             None if is_stuck => Ok(cursor),
             None => Err(next),
         };
+        leader.last_batch = cursor;
         checkpoints
+    }
+
+    /// Raft has dropped the last batch, as it does during a transfer. Its leases must not have to
+    /// wait for the next round.
+    pub(crate) fn repeat_checkpoints(&mut self) {
+        if let Some(leader) = &mut self.leader {
+            leader.checkpoints = Ok(leader.last_batch);
+        }
     }
 
     fn left_ns(&self, id: LeaseId, lease: &Lease) -> u64 {
@@ -295,6 +307,7 @@ impl Lessor {
             since: _,
             adopting: _,
             checkpoints: _,
+            last_batch: _,
             applied_as_of: _,
             awaited: _,
         } = self.leader.as_ref()?;

@@ -275,8 +275,9 @@ impl Leases {
                 self.lessor.wait_for(query.id, entry);
                 reads.push_confirmed(entry, Read::Lease(query));
             }
+            (OnAppend::DelaysRenewals(_), Err(_)) => self.lessor.repeat_checkpoints(),
             // The lessor tries again later.
-            (OnAppend::Expires(_) | OnAppend::DelaysRenewals(_), Err(_)) => {}
+            (OnAppend::Expires(_), Err(_)) => {}
             (OnAppend::AnswersRenewal(query), Err(reason)) => {
                 self.refuse(query, reason.into(), core, actions);
             }

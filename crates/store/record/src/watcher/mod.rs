@@ -59,6 +59,8 @@ pub(crate) struct Watcher {
     final_revision: watch::Receiver<Option<u64>>,
     /// The watcher gives up at this time, if the final write has been answered.
     deadline: Option<Instant>,
+    /// The highest revision that all watches have passed since the final write.
+    furthest: u64,
 }
 
 impl Watcher {
@@ -118,6 +120,7 @@ impl Watcher {
             limits_compactions: false,
             final_revision: client.final_revision.subscribe(),
             deadline: None,
+            furthest: 0,
         }
     }
 
@@ -150,6 +153,11 @@ impl Watcher {
         let Some(revision) = *self.final_revision.borrow_and_update() else { return false };
         self.route.unstick();
         let limit = self.client.run.cluster.access.timeout * CATCH_UP_TIMEOUTS;
+        // A slow watcher may have much left to read, so the time counts from its last advance.
+        let through = self.stream.complete_through();
+        if through > self.furthest {
+            (self.furthest, self.deadline) = (through, None);
+        }
         let deadline = *self.deadline.get_or_insert_with(|| Instant::now() + limit);
         self.stream.has_reached(revision) || Instant::now() >= deadline
     }

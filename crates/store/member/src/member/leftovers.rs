@@ -50,6 +50,7 @@ impl Member {
             is_told_of_removal: _,
             elapsed: _,
             housekeeping: _,
+            led_term: _,
             has_pending_work: _,
             is_starting: _,
             halted: _,

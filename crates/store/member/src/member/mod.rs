@@ -21,7 +21,7 @@ mod transient_states;
 use std::collections::VecDeque;
 
 use quorate_mvcc::{Store, Watches};
-use quorate_raft::{Body, LogIndex, NodeId, Raft, RaftEvent, TimerKind};
+use quorate_raft::{Body, LogIndex, NodeId, Raft, RaftEvent, Term, TimerKind};
 use quorate_vfs::Disk;
 
 use self::apply::BegunEntry;
@@ -109,6 +109,8 @@ pub struct Member {
     elapsed: Elapsed,
     /// Whether [`Timer::Housekeeping`] is set.
     housekeeping: bool,
+    /// The last term whose leader it has known.
+    led_term: Term,
     /// Long work can go on at once, and [`Timer::Compaction`] runs for it.
     has_pending_work: bool,
     /// Whether [`Member::start`] has not returned yet.
@@ -187,6 +189,7 @@ impl Member {
             outputs: VecDeque::new(),
             elapsed: Elapsed::begin(now),
             housekeeping: false,
+            led_term: Term(0),
             has_pending_work: false,
             is_starting: true,
             halted: false,
@@ -553,6 +556,7 @@ impl Member {
     /// Runs after every input: applies entries, requests read indexes, answers confirmed reads, and
     /// submits the next batches to the disk.
     fn finish(&mut self, disk: &dyn Disk) {
+        self.ask_new_leader();
         self.apply_and_answer(disk);
         self.begin_renewals(disk);
         let now = self.core.now;

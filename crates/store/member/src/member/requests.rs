@@ -396,14 +396,34 @@ impl Member {
             self.reply(token, Err(Error::TimedOut));
         }
         self.repeat_lost_writes();
-        self.leases.retry_queries(&self.core, &mut self.requests, &mut self.actions);
-        self.carry_out_actions();
         let before = now.0.checked_sub(self.core.config.read_retry_ns);
+        if let Some(before) = before {
+            self.leases.retry_queries(
+                Time(before),
+                &self.core,
+                &mut self.requests,
+                &mut self.actions,
+            );
+        }
+        self.carry_out_actions();
         let late = before.and_then(|before| self.requests.reads.retry(now, Time(before)));
         if let Some(id) = late {
             self.activity.slow_read_indexes += 1;
             self.request_read_index(id);
         }
+    }
+
+    /// Repeats what an earlier leader has left unanswered, as soon as a new one is known. Otherwise each
+    /// change of the leader would cost a client a whole interval of retries.
+    pub(super) fn ask_new_leader(&mut self) {
+        let raft = &self.core.consensus.raft;
+        if raft.leader().is_none() || raft.term() == self.led_term {
+            return;
+        }
+        self.led_term = raft.term();
+        self.requests.reads.lost_with_leader();
+        self.leases.retry_queries(self.core.now, &self.core, &mut self.requests, &mut self.actions);
+        self.carry_out_actions();
     }
 
     pub(super) fn reply(&mut self, token: RequestToken, mut result: Result<ResponseBody, Error>) {

@@ -64,7 +64,7 @@ pub(crate) struct Reads {
     next_id: u64,
     /// The unanswered requests, oldest first.
     sent: Vec<ReadIndexRequest>,
-    /// Raft has dropped the last request, because there was no leader.
+    /// Raft has dropped the last request, because there was no leader, or that has changed.
     dropped: bool,
     /// Reads for the next read-index request.
     unsent: Vec<Read>,
@@ -135,6 +135,11 @@ impl Reads {
     /// Notes that Raft has dropped a request, because there was no leader.
     pub(crate) fn dropped(&mut self, id: ReadId) {
         self.dropped |= self.sent.last().is_some_and(|last| last.id == id);
+    }
+
+    /// Notes that the leader which has got the requests so far will answer none.
+    pub(crate) fn lost_with_leader(&mut self) {
+        self.dropped = !self.sent.is_empty();
     }
 
     /// Asks again, under a new id, if the last request was dropped and there is a leader now.

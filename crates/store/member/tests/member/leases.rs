@@ -224,6 +224,42 @@ fn guarantee_28_new_leaders_do_not_compound_the_margin_for_drift() {
 }
 
 #[test]
+fn a_checkpoint_that_a_transfer_has_dropped_does_not_wait_for_the_next_round() {
+    let mut group = Group::with(3, |config| {
+        config.lease_checkpoint_ns = 10 * SECOND;
+        config.clock_drift_ppm = 0;
+    });
+    group.campaign(0);
+    group.settle();
+    group.write([grant(1, 100)]);
+    let remaining = |group: &Group| group.members[0].store().leases().get(id(1))?.remaining;
+    pass(&mut group, 19 * SECOND, None);
+    let before = remaining(&group);
+    group.ask(0, Request::TransferLeadership(NodeId(3)));
+    pass(&mut group, 3 * SECOND, Some(2));
+    assert_eq!(remaining(&group), before, "the round has begun during the transfer");
+    for timer in [Timer::Heartbeat, Timer::Election].repeat(2) {
+        group.fire(0, timer);
+        settle_without(&mut group, Some(2));
+    }
+    pass(&mut group, SECOND, Some(2));
+    assert!(remaining(&group).is_some_and(|left| left.0 <= 80), "{:?}", remaining(&group));
+}
+
+#[test]
+fn a_new_leader_is_asked_at_once_what_the_old_one_has_not_answered() {
+    let mut group = Group::led(3);
+    group.write([grant(1, 100)]);
+    let requests = [group.ask(1, keep_alive(1)), group.ask(1, get("a"))];
+    group.messages.clear();
+    group.ask(0, Request::TransferLeadership(NodeId(3)));
+    group.settle();
+    for request in requests {
+        group.answer(request).expect("no timer is needed");
+    }
+}
+
+#[test]
 fn without_drift_a_lease_ends_in_the_first_moment_after_its_time() {
     let mut group = Group::with(3, |config| config.clock_drift_ppm = 0);
     group.campaign(0);

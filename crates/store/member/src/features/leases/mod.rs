@@ -314,17 +314,17 @@ impl Leases {
         }
     }
 
-    /// Repeats unanswered queries, so that no lease expires because of a lost message. A query
-    /// keeps its number while a peer leads, so a late answer to the first attempt still counts.
+    /// Repeats the queries that were sent at `before` or earlier, so that no lease expires because of a
+    /// lost message. A query keeps its number while a peer leads, so a late answer still counts.
     pub(crate) fn retry_queries(
         &mut self,
+        before: Time,
         core: &Core,
         requests: &mut PendingRequests,
         actions: &mut Actions,
     ) {
-        let Some(before) = core.now.0.checked_sub(core.config.read_retry_ns) else { return };
         let leader = core.consensus.raft.leader().filter(|leader| *leader != core.config.id);
-        for (number, query) in self.queries.take_late(Time(before)) {
+        for (number, query) in self.queries.take_late(before) {
             match leader.zip(forwardable(&query, core, &mut requests.tokens)) {
                 Some((leader, renewer)) => {
                     send(leader, number, query.message(renewer), core, actions);

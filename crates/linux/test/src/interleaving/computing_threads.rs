@@ -18,6 +18,8 @@ use quorate_linux::machine_settings::ComputingThreads;
 use quorate_run_core::plan::Plan;
 use quorate_run_core::simulation::{Run, trial};
 
+use super::reruns::passes;
+
 /// A turn is suspected after one part in this many of the limit. Few finite turns take as long, and
 /// a test that needs their results does not pass if they are preempted.
 const LIMIT_SHARE: u64 = 5;
@@ -85,8 +87,4 @@ pub(super) fn reconsider(failed: Plan) -> Option<(Computing, Run)> {
         let computing = Computing::of(&plan);
         Some((computing, trial(Arc::new(plan), false).0.filter(passes)?))
     })
-}
-
-fn passes(run: &Run) -> bool {
-    run.outcome.failure.is_none()
 }

@@ -15,7 +15,7 @@ use super::profile::{Parts, Profile};
 use super::strategies::{draw_preemption, draw_scattered, draw_scheduling};
 use super::{computing_threads, long_steps, parts, simple_schedules};
 use crate::findings::TestFindings;
-use crate::interleaving::reruns::{reseed, run_quickly, run_with_log, with_log};
+use crate::interleaving::reruns::{passes, reseed, run_quickly, run_with_log, with_log};
 use crate::test_plan::{delay_of_late_readings, margin_of};
 
 /// Other orders reach other code, so a profile has several runs, unless their logs have this many
@@ -184,10 +184,6 @@ fn passes_with(plan: &Plan, seed: Seed) -> bool {
     let random = RandomSeeds { auxiliary: seed, hash_keys: seed, numbers: seed };
     plan.change_conditions(|it| it.random = Some(random));
     run_quickly(plan).as_ref().is_some_and(passes)
-}
-
-fn passes(run: &Run) -> bool {
-    run.outcome.failure.is_none()
 }
 
 /// The profile of one run without stalls. Unlike [`measure`], it needs no new start.

@@ -15,6 +15,10 @@ pub(crate) fn run_quickly(plan: Plan) -> Option<Run> {
     simulate(&Arc::new(plan), RunMode::FromCheckpoint { common: None }).ok()
 }
 
+pub(super) fn passes(run: &Run) -> bool {
+    run.outcome.failure.is_none()
+}
+
 pub(crate) fn run_with_log(plan: &Plan, request: LogRequest) -> Option<Run> {
     run_quickly(with_log(plan, request))
 }

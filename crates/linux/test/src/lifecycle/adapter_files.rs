@@ -24,7 +24,7 @@ use quorate_run_core::plan::test_control::{ObservedTests, TestControl, TestOrder
 use serde::Deserialize;
 
 use crate::findings::ListedTest;
-use crate::test_output::{self, FailedTest, TestResults};
+use crate::test_output::{self, FailedTest, TestOutput, TestResults};
 
 const EVENTS_FILE: &str = "/quorate/tests/events";
 const MACHINE: NodeId = NodeId(0);
@@ -156,7 +156,7 @@ impl Reported {
     }
 
     /// Adds what the `output` has not said to the results that were read from it.
-    pub(super) fn complete(&self, mut results: TestResults, output: &[String]) -> TestResults {
+    pub(super) fn complete(&self, mut results: TestResults, output: &TestOutput) -> TestResults {
         let failed = BTreeSet::from_iter(results.failed.iter().map(|it| it.name.clone()));
         let others = results.passed.iter().chain(&results.unfinished);
         let known = BTreeSet::from_iter(failed.iter().chain(others).cloned());
@@ -165,7 +165,7 @@ impl Reported {
                 // The output has this failure under another name, such as that of a hook.
                 (TestEvent::Fail, _) if !failed.is_empty() && !failed.contains(name) => {}
                 (TestEvent::Fail, Some(error)) if error.is_empty() && failed.is_empty() => {
-                    add_failure(&mut results, name, test_output::plain_message(output));
+                    add_failure(&mut results, name, output.plain_message());
                 }
                 (_, Some(error)) => {
                     add_failure(&mut results, name, test_output::message_of_error(error));

@@ -9,7 +9,7 @@ use quorate_run_core::plan::Plan;
 
 use super::adapter_files::Reported;
 use super::quoting::shown;
-use crate::test_output;
+use crate::test_output::TestOutput;
 
 const JAVA_DEADLOCK: &str = "Found one Java-level deadlock:";
 const COMPUTES: &str = "\n  If a thread has that much to compute, raise --spin-limit.";
@@ -27,8 +27,8 @@ pub(super) fn examine(
     output: &[String],
     hang: &mut Failure,
 ) -> Option<String> {
-    let unfinished =
-        Reported::read(kernel).complete(test_output::read(output), output).unfinished.pop();
+    let printed = TestOutput::of(output);
+    let unfinished = Reported::read(kernel).complete(printed.results(), &printed).unfinished.pop();
     supervisor.breakpoints().stalls.end();
     let computes = !supervisor.stacks_of_loops(kernel).is_empty();
     let mut stacks = Vec::new();

@@ -28,7 +28,7 @@ use quorate_run_core::simulation::{
 use super::TestPlan;
 use super::variations::{has_had_effect, varied_in};
 use crate::findings::{Obstacle, TestFindings};
-use crate::test_output;
+use crate::test_output::TestOutput;
 
 /// A test gets these for each second of its timeout, which is far longer than it should run.
 const STEPS_PER_SECOND: u64 = 2_000;
@@ -186,7 +186,7 @@ impl Lifecycle for TestRun {
 
 fn observe_output(harness: Harness, jobs: &Jobs) -> ObservedTests {
     let output = &jobs.kept_output;
-    let results = test_output::read(output);
+    let results = TestOutput::of(output).results();
     let failed = results.failed.iter().map(|it| &it.name);
     let all = failed.chain(&results.passed).chain(&results.unfinished);
     let names = BTreeSet::from_iter(all.map(|name| harness.unit_of(name).to_owned()));

@@ -17,7 +17,7 @@ use super::adapter_files::Reported;
 use super::quoting::shown;
 use super::{sightings, stray_errors};
 use crate::findings::{ListedTest, Obstacle, TestFindings};
-use crate::test_output::{self, FailedTest, TestResults};
+use crate::test_output::{self, FailedTest, TestOutput, TestResults};
 use crate::test_plan::{baseline_of, chosen_in};
 
 const MAX_OTHER_TESTS_LISTED: usize = 5;
@@ -33,41 +33,42 @@ pub(super) fn judge(
     status: ExitStatus,
     findings: &mut TestFindings,
 ) -> RunResult {
-    let lines = cx.jobs.kept_output.clone();
+    let output = TestOutput::of(&cx.jobs.kept_output);
     let reported = Reported::read(cx.kernel);
-    let mut results = test_output::read(&lines);
+    let mut results = output.results();
     if cx.plan.tests.order.is_listing() {
         return judge_listing(cx, status, &results, reported, findings);
     }
     // A harness retries nothing, so only what it quotes can look like that.
     let has_only_output = cx.plan.tests.harness.is_none() && !reported.has_tests();
-    let retry = has_only_output.then(|| test_output::line_of_retry(&lines)).flatten();
-    let hides_failure = !reported.has_tests() && test_output::ends_in_failure(&lines);
+    let retry = has_only_output.then(|| output.line_of_retry()).flatten();
+    let hides_failure = !reported.has_tests() && output.ends_in_failure();
     if status.is_success() && retry.is_none() && !hides_failure {
         drop_quoted_failures(cx.plan, &mut results, &reported, findings);
     }
-    let results = reported.complete(results, &lines);
+    let results = reported.complete(results, &output);
     let has_skipped_all = || {
         let names_only_skipped = !results.skipped.is_empty() && results.failed.is_empty();
-        names_only_skipped && test_output::total(&lines) == 0
-            || test_output::has_skipped_all(&lines)
+        names_only_skipped && output.total() == 0 || output.has_skipped_all()
     };
     let has_no_tests = results.passed.is_empty()
-        && (test_output::has_no_tests(&lines) || status.is_success() && has_skipped_all());
+        && (output.has_no_tests() || status.is_success() && has_skipped_all());
     cx.checks.has_checked = !has_no_tests;
-    sightings::note(cx.plan, &results, &reported, &lines, findings);
+    sightings::note(cx, &results, &reported, &output, findings);
     findings.anomalies = cx.anomalies();
     if status.is_success() {
         let failed = without_unchosen(cx.plan, results.failed, &reported, findings);
         judge_success(cx, &failed, retry, findings)?;
         return stray_errors::judge(cx, findings);
     } else if fails_after_tests(status, &results)
-        && is_only_incomplete(&cx.plan.tests.order, &lines, || fails_when_whole(cx.plan))
+        && is_only_incomplete(&cx.plan.tests.order, &cx.jobs.kept_output, || {
+            fails_when_whole(cx.plan)
+        })
     {
         return stray_errors::judge(cx, findings);
     }
-    let plain_message = test_output::plain_message(&lines);
-    if has_no_tests && test_output::has_failed_import(&lines) {
+    let plain_message = output.plain_message();
+    if has_no_tests && output.has_failed_import() {
         // An import can be flaky too. Only other runs tell whether it ever succeeds.
         findings.obstacles.note(Obstacle::FailedImport);
     } else if has_no_tests {
@@ -93,8 +94,7 @@ pub(super) fn judge(
         return Ok(());
     }
     // What a script has printed last may only tell of its progress.
-    let has_reason =
-        test_output::has_crash(&lines) || cx.jobs.ends_on_stderr && plain_message.len() == 1;
+    let has_reason = output.has_crash() || cx.jobs.ends_on_stderr && plain_message.len() == 1;
     Err(EarlyExit::ProgramFailed(of_command(cx.plan, status, &plain_message, has_reason)))
 }
 
@@ -217,7 +217,7 @@ fn is_only_incomplete(
         return false;
     }
     misses_coverage(lines)
-        || !order.lists_all && !test_output::has_crash(lines) && !fails_when_whole()
+        || !order.lists_all && !TestOutput::of(lines).has_crash() && !fails_when_whole()
 }
 
 /// Whether the command still fails if no test is left out. What cannot run excuses nothing.

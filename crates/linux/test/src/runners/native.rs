@@ -9,7 +9,7 @@ use tempfile::NamedTempFile;
 
 use super::build::{Build, no_temporary_files};
 use super::go;
-use crate::test_output;
+use crate::test_output::TestOutput;
 
 /// How a command has ended on the real machine.
 #[derive(Clone, Debug)]
@@ -43,10 +43,10 @@ impl NativeRun {
         let uncached = go::default_flags(&build, "go").map(|it| format!("-count=1 {it}"));
         let variables = Vec::from_iter(uncached.map(|flags| ("GOFLAGS", flags)));
         let finished = build.run(words, &variables, log.path())?;
-        let lines = Vec::from_iter(finished.output.lines().map(str::to_owned));
-        let results = test_output::read(&lines);
-        let has_no_tests = results.passed.is_empty()
-            && (test_output::has_no_tests(&lines) || test_output::has_skipped_all(&lines));
+        let output = TestOutput::of(&Vec::from_iter(finished.output.lines().map(str::to_owned)));
+        let results = output.results();
+        let has_no_tests =
+            results.passed.is_empty() && (output.has_no_tests() || output.has_skipped_all());
         let message = results.failed.first().map(|it| it.message.clone());
         let assertions = Vec::from_iter(results.failed.iter().map(|test| {
             let first_line = test.message.first().map_or("", String::as_str);
@@ -55,8 +55,8 @@ impl NativeRun {
         Ok(NativeRun {
             assertions,
             has_succeeded: finished.status.success(),
-            is_vacuous: has_no_tests || test_output::has_cached_results(&lines),
-            message: message.unwrap_or_else(|| test_output::plain_message(&lines)),
+            is_vacuous: has_no_tests || output.has_cached_results(),
+            message: message.unwrap_or_else(|| output.plain_message()),
             failed_tests: results.failed.into_iter().map(|it| it.name).collect(),
             passed_tests: results.passed,
         })

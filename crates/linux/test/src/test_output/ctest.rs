@@ -1,10 +1,12 @@
 //! CMake's `ctest`. It shows what a test has printed only with `--output-on-failure`.
 
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{is_number, until, with_rest};
 use super::{crashes, googletest};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &["Start ", " sec"], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     for (line, rest) in with_rest(lines) {
         if let Some(name) = started(line) {

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use super::line_patterns::LinePatterns;
+use super::plain_text::PlainText;
 
 static FRAMEWORKS: LazyLock<[(&str, LinePatterns); 6]> = LazyLock::new(|| {
     [
@@ -25,11 +26,10 @@ static FRAMEWORKS: LazyLock<[(&str, LinePatterns); 6]> = LazyLock::new(|| {
 });
 
 /// With another reporter, only the words of the command tell.
-pub(super) fn find(command: &str, lines: &[&str]) -> Option<&'static str> {
+pub(super) fn find(command: &str, text: &PlainText) -> Option<&'static str> {
     let programs = Vec::from_iter(command.split(' ').filter_map(|word| word.rsplit('/').next()));
     let is_used = |(name, totals): &&(&str, LinePatterns)| {
-        programs.contains(&name.to_lowercase().as_str())
-            || lines.iter().any(|line| totals.is_match(line))
+        programs.contains(&name.to_lowercase().as_str()) || totals.first_line(text).is_some()
     };
     FRAMEWORKS.iter().find(is_used).map(|(name, _)| *name)
 }

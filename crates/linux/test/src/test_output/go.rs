@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use quorate_frames::is_place;
 
 use super::go_stacks;
-use super::results::TestResults;
-use super::text::{
-    dedent, indented_below, message_at, split_at_marker, until, with_rest, without_duration,
-};
+use super::results::{Format, TestResults};
+use super::text::{dedent, indented_below, message_at, until, with_rest, without_duration};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format =
+    Format { words: &["=== ", "--- ", "panic: ", "fatal error: "], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut all = TestResults::default();
     for package in lines.split(|line| line.starts_with("FAIL\t") || line.starts_with("ok  \t")) {
         let mut results = read_verdicts(package);
@@ -52,7 +53,7 @@ fn read_verdicts(lines: &[&str]) -> TestResults {
 
 /// Splits `=== RUN   TestA` or `--- FAIL: TestA (0.00s)`.
 fn event(line: &str) -> Option<(&str, &str)> {
-    let text = line.strip_prefix("=== ").or_else(|| Some(split_at_marker(line, "--- ")?.1))?;
+    let text = line.strip_prefix("=== ").or_else(|| Some(line.split_once("--- ")?.1))?;
     let (event, name) = text.split_once(' ')?;
     let is_known = ["RUN", "PAUSE", "CONT", "NAME", "PASS:", "FAIL:", "SKIP:"].contains(&event);
     is_known.then(|| (event, without_duration(name.trim_start())))

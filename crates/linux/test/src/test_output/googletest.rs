@@ -1,13 +1,15 @@
 //! GoogleTest.
 
 use super::crashes;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{message_at, until, with_rest};
 
 const PASSED: &str = "[       OK ] ";
 const FAILED: &str = "[  FAILED  ] ";
 const SKIPPED: &str = "[  SKIPPED ] ";
 const BEGUN: &str = "[ RUN      ] ";
+
+pub(super) const FORMAT: Format = Format { words: &[BEGUN], read };
 
 pub(super) fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();

@@ -1,10 +1,12 @@
 //! Jest: for each file a verdict, perhaps a tree of its tests, and its failures.
 
 use super::crashes::exception;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{Outline, indented_below, with_rest, without_duration};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &["PASS ", "FAIL "], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     let mut outline = Outline::default();
     let mut current_file = None;

@@ -1,10 +1,12 @@
 //! JUnit without a build tool: the console launcher of JUnit 5, and `JUnitCore` of JUnit 4.
 
 use super::crashes::exception;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{indented_below, numbered_title, until, with_rest};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &["JUnit version ", "Failures (", "╷"], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     for (line, rest) in with_rest(lines) {
         if line.starts_with("JUnit version ") {

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use quorate_frames::rust;
 
 use super::crashes;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{until, with_rest};
 
 const SHOULD_PANIC: &str = " - should panic";
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &["test ", " stdout ----", " --- FAILED"], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     for (line, rest) in with_rest(lines) {
         if let Some(name) = captured_output_of(line) {

@@ -2,8 +2,9 @@
 
 use regex_lite::{Captures, Regex};
 
-/// Alternatives for the beginning of a line. Nearly all lines are a test's own, and the search for a
-/// few words rejects them many times faster than a regular expression.
+use super::plain_text::PlainText;
+
+/// Alternatives for the beginning of a line.
 pub(super) struct LinePatterns {
     words: &'static [&'static str],
     regex: Regex,
@@ -20,15 +21,12 @@ impl LinePatterns {
         LinePatterns { words, regex: regex.expect("the patterns are valid") }
     }
 
-    pub(super) fn is_match(&self, line: &str) -> bool {
-        self.has_word(line) && self.regex.is_match(line)
+    /// The matches in the lines of a text. Each begins where its line does.
+    pub(super) fn matches<'a>(&self, text: &'a PlainText) -> impl Iterator<Item = Captures<'a>> {
+        text.lines_with(self.words).into_iter().filter_map(|line| self.regex.captures(line))
     }
 
-    pub(super) fn captures<'a>(&self, line: &'a str) -> Option<Captures<'a>> {
-        self.has_word(line).then(|| self.regex.captures(line))?
-    }
-
-    fn has_word(&self, line: &str) -> bool {
-        self.words.iter().any(|word| line.contains(word))
+    pub(super) fn first_line<'a>(&self, text: &'a PlainText) -> Option<&'a str> {
+        text.lines_with(self.words).into_iter().find(|line| self.regex.is_match(line))
     }
 }

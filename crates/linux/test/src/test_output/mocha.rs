@@ -1,17 +1,17 @@
 //! Mocha: a tree of verdicts, the counts, and the numbered failures.
 
 use super::crashes::exception;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{
-    Outline, indentation, is_number, numbered_title, split_at_marker, until, with_rest,
-    without_duration,
+    Outline, indentation, is_number, numbered_title, until, with_rest, without_duration,
 };
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &[" passing ("], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
-    let is_count = |line: &&str| {
-        split_at_marker(line, " passing (").is_some_and(|(it, _)| is_number(it.trim()))
-    };
+    let is_count =
+        |line: &&str| line.split_once(" passing (").is_some_and(|(it, _)| is_number(it.trim()));
     let Some(counts) = lines.iter().position(is_count) else { return results };
     let mut outline = Outline::default();
     for line in lines[..counts].iter().filter(|line| line.starts_with("  ")) {

@@ -17,6 +17,7 @@ mod mocha;
 mod nextest;
 mod no_tests;
 mod node_spec;
+mod plain_text;
 mod pytest;
 mod results;
 mod retries;
@@ -30,46 +31,105 @@ mod uncaught;
 mod unittest;
 mod vitest;
 
+use plain_text::PlainText;
+use results::Format;
 pub(crate) use results::{FailedTest, TestResults};
 
 /// A runner that quotes the output of other programs comes before their formats.
-const FORMATS: [fn(&[&str]) -> TestResults; 14] = [
-    ctest::read,
-    nextest::read,
-    surefire::read,
-    pytest::read,
-    libtest::read,
-    go::read,
-    googletest::read,
-    unittest::read,
-    junit::read,
-    vitest::read,
-    jest::read,
-    node_spec::read,
-    mocha::read,
-    tap::read,
+const FORMATS: [Format; 14] = [
+    ctest::FORMAT,
+    nextest::FORMAT,
+    surefire::FORMAT,
+    pytest::FORMAT,
+    libtest::FORMAT,
+    go::FORMAT,
+    googletest::FORMAT,
+    unittest::FORMAT,
+    junit::FORMAT,
+    vitest::FORMAT,
+    jest::FORMAT,
+    node_spec::FORMAT,
+    mocha::FORMAT,
+    tap::FORMAT,
 ];
 
-/// The results in a command's merged stdout and stderr. They are empty for an unknown format.
-pub(crate) fn read(lines: &[String]) -> TestResults {
-    with_plain_text(lines, |lines| {
+/// A command's merged stdout and stderr.
+pub(crate) struct TestOutput(PlainText);
+
+impl TestOutput {
+    pub(crate) fn of(lines: &[String]) -> TestOutput {
+        TestOutput(PlainText::of(lines.iter().map(String::as_str)))
+    }
+
+    /// They are empty for an unknown format.
+    pub(crate) fn results(&self) -> TestResults {
         let mut all = TestResults::default();
-        for format in FORMATS {
-            all.append(format(lines));
+        for Format { words, read } in FORMATS {
+            all.append(read(&self.0.lines_if_any_has(words)));
             if !all.failed.is_empty() {
                 break;
             }
         }
         all
-    })
-}
+    }
 
-/// Whether the last word of Go's or Rust's harness is that a test has failed.
-pub(crate) fn ends_in_failure(lines: &[String]) -> bool {
-    let is_verdict = |line: &&String| {
-        matches!(line.as_str(), "PASS" | "FAIL") || line.starts_with("test result: ")
-    };
-    lines.iter().rfind(is_verdict).is_some_and(|line| line.contains("FAIL"))
+    /// Whether the last word of Go's or Rust's harness is that a test has failed.
+    pub(crate) fn ends_in_failure(&self) -> bool {
+        let is_verdict =
+            |line: &&str| matches!(*line, "PASS" | "FAIL") || line.starts_with("test result: ");
+        let lines = self.0.lines_with(&["PASS", "FAIL", "test result: "]);
+        lines.into_iter().rfind(is_verdict).is_some_and(|line| line.contains("FAIL"))
+    }
+
+    /// Why a program without a test framework failed: its crash, or else its last lines.
+    pub(crate) fn plain_message(&self) -> Vec<String> {
+        text::shorten(crashes::message(&self.0.lines()))
+    }
+
+    /// Whether the plain message is a crash or an error, and not just the last lines.
+    pub(crate) fn has_crash(&self) -> bool {
+        crashes::find(&self.0.lines()).is_some()
+    }
+
+    /// Whether a framework says that it has not got to any test.
+    pub(crate) fn has_no_tests(&self) -> bool {
+        no_tests::is_said_in(&self.0)
+    }
+
+    /// Whether a framework says that a file of tests has raised an error while it was imported.
+    pub(crate) fn has_failed_import(&self) -> bool {
+        no_tests::has_failed_import(&self.0)
+    }
+
+    /// Whether a command that has succeeded has only skipped its tests.
+    pub(crate) fn has_skipped_all(&self) -> bool {
+        no_tests::has_skipped_all(&self.0)
+    }
+
+    /// Whether a runner has answered for some tests from its cache, without running them.
+    pub(crate) fn has_cached_results(&self) -> bool {
+        totals::has_cached_results(&self.0)
+    }
+
+    /// How many tests a command that has succeeded has run, by its totals. It is 0 if it prints none.
+    pub(crate) fn total(&self) -> u64 {
+        totals::count(&self.0)
+    }
+
+    /// The line in which a runner says that it has retried a test.
+    pub(crate) fn line_of_retry(&self) -> Option<String> {
+        retries::find(&self.0).map(str::to_owned)
+    }
+
+    /// One line for each exception or panic of a thread or a task.
+    pub(crate) fn uncaught(&self) -> Vec<String> {
+        uncaught::find(&self.0)
+    }
+
+    /// The name of the framework, if it is one for which there is an adapter.
+    pub(crate) fn adaptable_framework(&self, command: &str) -> Option<&'static str> {
+        framework_names::find(command, &self.0)
+    }
 }
 
 /// The test in a line of `-test.list` or `--list`.
@@ -79,64 +139,9 @@ pub(crate) fn listed_test(line: &str) -> Option<&str> {
     line.strip_suffix(": test").or(is_of_go.then_some(line))
 }
 
-/// Why a program without a test framework failed: its crash, or else its last lines.
-pub(crate) fn plain_message(lines: &[String]) -> Vec<String> {
-    with_plain_text(lines, |lines| text::shorten(crashes::message(lines)))
-}
-
 /// The message of an error that an adapter has reported as its runtime prints it, with the stack.
 pub(crate) fn message_of_error(error: &str) -> Vec<String> {
-    with_plain_text(&Vec::from_iter(error.lines().map(str::to_owned)), |lines| {
-        text::shorten(crashes::python_traceback(lines).unwrap_or_else(|| crashes::exception(lines)))
-    })
-}
-
-/// Whether the plain message is a crash or an error, and not just the last lines.
-pub(crate) fn has_crash(lines: &[String]) -> bool {
-    with_plain_text(lines, crashes::find).is_some()
-}
-
-/// Whether a framework says that it has not got to any test.
-pub(crate) fn has_no_tests(lines: &[String]) -> bool {
-    with_plain_text(lines, no_tests::is_said_in)
-}
-
-/// Whether a framework says that a file of tests has raised an error while it was imported.
-pub(crate) fn has_failed_import(lines: &[String]) -> bool {
-    with_plain_text(lines, no_tests::has_failed_import)
-}
-
-/// Whether a command that has succeeded has only skipped its tests.
-pub(crate) fn has_skipped_all(lines: &[String]) -> bool {
-    with_plain_text(lines, no_tests::has_skipped_all)
-}
-
-/// Whether a runner has answered for some tests from its cache, without running them.
-pub(crate) fn has_cached_results(lines: &[String]) -> bool {
-    with_plain_text(lines, totals::has_cached_results)
-}
-
-/// How many tests a command that has succeeded has run, by its totals. It is 0 if it prints none.
-pub(crate) fn total(lines: &[String]) -> u64 {
-    with_plain_text(lines, totals::count)
-}
-
-/// The line in which a runner says that it has retried a test.
-pub(crate) fn line_of_retry(lines: &[String]) -> Option<String> {
-    with_plain_text(lines, |lines| retries::find(lines).map(str::to_owned))
-}
-
-/// One line for each exception or panic of a thread or a task.
-pub(crate) fn uncaught(lines: &[String]) -> Vec<String> {
-    with_plain_text(lines, uncaught::find)
-}
-
-/// The name of the framework, if it is one for which there is an adapter.
-pub(crate) fn adaptable_framework(command: &str, lines: &[String]) -> Option<&'static str> {
-    with_plain_text(lines, |lines| framework_names::find(command, lines))
-}
-
-fn with_plain_text<T>(lines: &[String], read: impl FnOnce(&[&str]) -> T) -> T {
-    let plain = Vec::from_iter(lines.iter().map(|line| text::without_colours(line)));
-    read(&Vec::from_iter(plain.iter().map(|line| line.trim_end())))
+    let plain = PlainText::of(error.lines());
+    let lines = &plain.lines();
+    text::shorten(crashes::python_traceback(lines).unwrap_or_else(|| crashes::exception(lines)))
 }

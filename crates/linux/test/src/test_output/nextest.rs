@@ -1,10 +1,12 @@
 //! `cargo nextest run`. A test's name begins with that of its binary.
 
 use super::crashes;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{dedent, until, with_rest};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &[" ["], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     for (line, rest) in with_rest(lines) {
         match status(line) {

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use regex_lite::Regex;
 
 use super::line_patterns::LinePatterns;
+use super::plain_text::PlainText;
 use super::totals;
 
 static NO_TESTS: LazyLock<LinePatterns> = LazyLock::new(|| {
@@ -52,23 +53,24 @@ static SOME_TESTS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&patterns.join("|")).expect("the patterns are valid")
 });
 
-pub(super) fn is_said_in(lines: &[&str]) -> bool {
-    let count = lines.iter().filter(|line| NO_TESTS.is_match(line)).count();
+pub(super) fn is_said_in(text: &PlainText) -> bool {
+    let count = NO_TESTS.matches(text).count();
     // Each binary of Go ends with this line, with or without tests.
-    let binaries_of_go = lines.iter().filter(|line| **line == "PASS").count();
-    count >= binaries_of_go.max(1) && !lines.iter().any(|line| SOME_TESTS.is_match(line))
+    let binaries_of_go = text.lines_with(&["PASS"]).iter().filter(|line| **line == "PASS").count();
+    count >= binaries_of_go.max(1) && !text.lines().iter().any(|line| SOME_TESTS.is_match(line))
 }
 
 /// Whether a command that has succeeded has skipped each test, in the formats that count those as run.
-pub(super) fn has_skipped_all(lines: &[&str]) -> bool {
+pub(super) fn has_skipped_all(text: &PlainText) -> bool {
+    let lines = text.lines_with(&["--- "]);
     let mut verdicts_of_go = lines.iter().filter_map(|line| line.strip_prefix("--- ")).peekable();
     let has_go_skipped_all =
         verdicts_of_go.peek().is_some() && verdicts_of_go.all(|it| it.starts_with("SKIP: "));
-    has_go_skipped_all || totals::are_all_skipped(lines)
+    has_go_skipped_all || totals::are_all_skipped(text)
 }
 
-pub(super) fn has_failed_import(lines: &[&str]) -> bool {
-    lines.iter().any(|line| line.starts_with('!') && line.contains(" during collection "))
+pub(super) fn has_failed_import(text: &PlainText) -> bool {
+    text.lines_with(&[" during collection "]).iter().any(|line| line.starts_with('!'))
 }
 
 #[test]
@@ -82,7 +84,7 @@ fn skipped_tests_have_not_run() {
         ("[WARNING] Tests run: 2, Failures: 0, Errors: 0, Skipped: 1", false),
         ("", false),
     ] {
-        assert_eq!(has_skipped_all(&Vec::from_iter(output.lines())), expected, "{output}");
+        assert_eq!(has_skipped_all(&PlainText::of(output.lines())), expected, "{output}");
     }
 }
 
@@ -108,6 +110,6 @@ fn a_command_has_no_tests_only_if_none_of_its_programs_has_any() {
         ("make: Nothing to be done for 'all'.", false),
         ("", false),
     ] {
-        assert_eq!(is_said_in(&Vec::from_iter(output.lines())), expected, "{output}");
+        assert_eq!(is_said_in(&PlainText::of(output.lines())), expected, "{output}");
     }
 }

@@ -1,10 +1,12 @@
 //! The reporter `spec` of `node --test`: a tree of verdicts, and then the failures by their titles.
 
 use super::crashes::exception;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{Outline, indented_below, until, with_rest, without_duration};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &["ℹ tests ", "▶ "], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     if !lines.iter().any(|line| line.starts_with("ℹ tests ") || line.starts_with("▶ ")) {
         return results;

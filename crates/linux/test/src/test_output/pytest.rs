@@ -3,10 +3,15 @@
 use quorate_frames::{is_place, python};
 
 use super::crashes::python_traceback;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{message_at, until, with_rest};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format {
+    words: &["test session starts", "FAILURES", "ERRORS", "short test summary info"],
+    read,
+};
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     let mut sections = Vec::new();
     let mut part = "";

@@ -4,6 +4,13 @@ use std::collections::BTreeSet;
 
 use super::text::shorten;
 
+/// How the output of one framework is read.
+pub(super) struct Format {
+    /// An output that has none of these has no results.
+    pub(super) words: &'static [&'static str],
+    pub(super) read: fn(&[&str]) -> TestResults,
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TestResults {
     pub(crate) failed: Vec<FailedTest>,

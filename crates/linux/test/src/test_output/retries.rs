@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use super::line_patterns::LinePatterns;
+use super::plain_text::PlainText;
 
 static RETRIED: LazyLock<LinePatterns> = LazyLock::new(|| {
     let words = &["Flakes: ", " flaky", " runs", "rerun", "retried"];
@@ -22,8 +23,8 @@ static RETRIED: LazyLock<LinePatterns> = LazyLock::new(|| {
     )
 });
 
-pub(super) fn find<'a>(lines: &[&'a str]) -> Option<&'a str> {
-    lines.iter().copied().find(|line| RETRIED.is_match(line))
+pub(super) fn find(text: &PlainText) -> Option<&str> {
+    RETRIED.first_line(text)
 }
 
 #[test]
@@ -37,6 +38,6 @@ fn only_a_retry_that_has_happened_counts() {
         ("===== 1 passed, 2 rerun in 0.03s =====", true),
         ("plugins: rerunfailures-16.1, flaky-3.8.1", false),
     ] {
-        assert_eq!(find(&[line]).is_some(), expected, "{line}");
+        assert_eq!(find(&PlainText::of([line])).is_some(), expected, "{line}");
     }
 }

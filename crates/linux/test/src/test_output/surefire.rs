@@ -2,10 +2,12 @@
 
 use super::crashes::exception;
 use super::junit::full_name;
-use super::results::TestResults;
-use super::text::{split_at_marker, until, with_rest};
+use super::results::{Format, TestResults};
+use super::text::{until, with_rest};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &["T E S T S", " Time elapsed: "], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     let mut has_begun = false;
     for (line, rest) in with_rest(lines) {
@@ -16,7 +18,7 @@ pub(super) fn read(lines: &[&str]) -> TestResults {
         {
             results.begin(class);
         }
-        let Some((subject, verdict)) = split_at_marker(text, " Time elapsed: ") else { continue };
+        let Some((subject, verdict)) = text.split_once(" Time elapsed: ") else { continue };
         let has_failed = verdict.contains("<<< ");
         if subject.starts_with("Tests run: ") {
             let named = verdict.split_once("- in ").map(|(_, class)| class.to_owned());

@@ -2,10 +2,12 @@
 //! the comment before it names the test.
 
 use super::crashes::own_place;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{Outline, indented_below, is_number, message_at, until, with_rest};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &["# Subtest: ", "ok "], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     let mut outline = Outline::default();
     let mut comment = None;

@@ -20,6 +20,23 @@ fn lines(text: &str) -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
+fn read(lines: &[String]) -> TestResults {
+    TestOutput::of(lines).results()
+}
+
+#[test]
+fn a_format_finds_nothing_in_lines_without_its_words() {
+    for Format { words, read } in FORMATS {
+        for (name, text) in SAMPLES {
+            let others = text
+                .lines()
+                .map(str::trim_end)
+                .filter(|line| !words.iter().any(|it| line.contains(it)));
+            assert_eq!(read(&Vec::from_iter(others)), TestResults::default(), "{name} {words:?}");
+        }
+    }
+}
+
 #[test]
 fn each_format_gives_its_tests_and_their_messages() {
     let mut report = Vec::new();
@@ -29,7 +46,7 @@ fn each_format_gives_its_tests_and_their_messages() {
         let results = read(&lines);
         report.push(format!("\n# {name}"));
         if results == TestResults::default() {
-            report.extend(quoted(plain_message(&lines)));
+            report.extend(quoted(TestOutput::of(&lines).plain_message()));
         }
         report.extend(results.passed.iter().map(|name| format!("passed: {name}")));
         report.extend(read(&lines).unfinished.iter().map(|name| format!("unfinished: {name}")));
@@ -56,7 +73,10 @@ fn an_output_that_is_cut_anywhere_blames_no_test_that_passed() {
         let passed = read(&lines).passed;
         for part in (0..lines.len()).flat_map(|cut| [&lines[..cut], &lines[cut..]]) {
             assert!(read(part).failed.iter().all(|test| !passed.contains(&test.name)), "{name}");
-            assert!(plain_message(part).len() <= text::MAX_MESSAGE_LINES, "{name}");
+            assert!(
+                TestOutput::of(part).plain_message().len() <= text::MAX_MESSAGE_LINES,
+                "{name}"
+            );
         }
     }
 }
@@ -86,6 +106,6 @@ fn the_total_of_each_format_is_read_once() {
     ];
     for (name, expected) in totals {
         let (_, text) = SAMPLES.iter().find(|it| it.0 == name).unwrap();
-        assert_eq!(total(&lines(text)), expected, "{name}");
+        assert_eq!(TestOutput::of(&lines(text)).total(), expected, "{name}");
     }
 }

@@ -1,26 +1,9 @@
 //! The handling of lines that the formats share.
 
-use std::borrow::Cow;
-
 use quorate_run_core::failures::printed_errors::quote;
 
 /// Enough for a short diff. The whole output is in the failure's folder.
 pub(super) const MAX_MESSAGE_LINES: usize = 12;
-
-pub(super) fn without_colours(line: &str) -> Cow<'_, str> {
-    let coloured = line.as_bytes().contains(&0x1b).then(|| line.split_once("\x1b["));
-    let Some((start, rest)) = coloured.flatten() else { return line.into() };
-    // A control sequence ends with its first letter.
-    let ends =
-        rest.split("\x1b[").filter_map(|it| it.split_once(|c: char| c.is_ascii_alphabetic()));
-    ends.fold(start.to_owned(), |plain, (_, text)| plain + text).into()
-}
-
-/// `str::split_once` for a marker that few lines have. That prepares a search for each line, which
-/// takes several times as long as `contains`.
-pub(super) fn split_at_marker<'a>(line: &'a str, marker: &str) -> Option<(&'a str, &'a str)> {
-    line.contains(marker).then(|| line.split_once(marker))?
-}
 
 /// Each line, with the lines that follow it.
 pub(super) fn with_rest<'a>(

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use super::line_patterns::LinePatterns;
+use super::plain_text::PlainText;
 
 /// Each has the number of tests that have passed or run.
 static COUNTED: LazyLock<LinePatterns> = LazyLock::new(|| {
@@ -50,24 +51,24 @@ static CACHED: LazyLock<LinePatterns> = LazyLock::new(|| {
 });
 
 /// It is 0 if the output has no total.
-pub(super) fn count(lines: &[&str]) -> u64 {
-    sum(&COUNTED, lines).saturating_sub(sum(&SKIPPED, lines))
+pub(super) fn count(text: &PlainText) -> u64 {
+    sum(&COUNTED, text).saturating_sub(sum(&SKIPPED, text))
 }
 
 /// unittest counts a skipped class or subtest as skipped, but not as run. So this asks for equal
 /// numbers, and for no line of its progress with the dot of a test that has passed.
-pub(super) fn are_all_skipped(lines: &[&str]) -> bool {
+pub(super) fn are_all_skipped(text: &PlainText) -> bool {
     let has_dot = |line: &&str| line.contains('.') && line.chars().all(|it| ".sx".contains(it));
-    let skipped = sum(&SKIPPED, lines);
-    skipped > 0 && skipped == sum(&COUNTED, lines) && !lines.iter().any(has_dot)
+    let skipped = sum(&SKIPPED, text);
+    skipped > 0 && skipped == sum(&COUNTED, text) && !text.lines().iter().any(has_dot)
 }
 
-pub(super) fn has_cached_results(lines: &[&str]) -> bool {
-    lines.iter().any(|line| CACHED.is_match(line))
+pub(super) fn has_cached_results(text: &PlainText) -> bool {
+    CACHED.first_line(text).is_some()
 }
 
-fn sum(pattern: &LinePatterns, lines: &[&str]) -> u64 {
-    let found = lines.iter().filter_map(|line| pattern.captures(line));
+fn sum(pattern: &LinePatterns, text: &PlainText) -> u64 {
+    let found = pattern.matches(text);
     let numbers = found.filter_map(|it| it.iter().flatten().nth(1)?.as_str().parse().ok());
     numbers.fold(0, u64::saturating_add)
 }
@@ -81,6 +82,6 @@ fn only_a_cached_test_is_a_cached_result() {
         ("> Task :testClasses UP-TO-DATE", false),
         ("checking for gcc... (cached) gcc", false),
     ] {
-        assert_eq!(has_cached_results(&[line]), expected, "{line}");
+        assert_eq!(has_cached_results(&PlainText::of([line])), expected, "{line}");
     }
 }

@@ -10,18 +10,22 @@ use quorate_frames::python::TRACEBACK;
 
 use super::crashes::{exception, python_traceback};
 use super::libtest;
-use super::text::{dedent, indented_below, split_at_marker, until, with_rest};
+use super::plain_text::PlainText;
+use super::text::{dedent, indented_below, until, with_rest};
 
 const OF_THREAD: &str = "Exception in thread ";
 const OF_ASYNCIO: &str = "Task exception was never retrieved";
 const OF_NODE: &str = "UnhandledPromiseRejectionWarning: ";
+const RULE_OF_VITEST: &str = "⎯";
 /// These lines have all that is known: a handler of Go's HTTP server, and a thread of Ruby.
 const OF_OTHERS: [&str; 2] = ["http: panic serving ", "terminated with exception"];
 /// An empty line or a description of the task may come before Python's traceback.
 const MAX_LINES_BEFORE_TRACEBACK: usize = 2;
 
 /// The first line of each message, which begins with its place if that is known.
-pub(super) fn find(lines: &[&str]) -> Vec<String> {
+pub(super) fn find(text: &PlainText) -> Vec<String> {
+    let words = [&[OF_THREAD, OF_ASYNCIO, OF_NODE, RULE_OF_VITEST, "panicked"][..], &OF_OTHERS];
+    let lines = &text.lines_if_any_has(&words.concat());
     let exceptions = with_rest(lines).filter_map(|(line, rest)| exception_at(line, rest));
     let messages = exceptions.chain(libtest::stray_panics(lines));
     messages.filter_map(|message| message.into_iter().next()).collect()
@@ -29,14 +33,14 @@ pub(super) fn find(lines: &[&str]) -> Vec<String> {
 
 /// Another thread may have begun the line, as with the dots of a runner's progress.
 fn exception_at(line: &str, rest: &[&str]) -> Option<Vec<String>> {
-    let from = |marker: &str| Some(&line[split_at_marker(line, marker)?.0.len()..]);
+    let from = |marker: &str| Some(&line[line.find(marker)?..]);
     let with_stack = |text| exception(&[&[text][..], indented_below("", rest)].concat());
     if let Some((thread, text)) = java_thread(line) {
         // That of the main thread ends its program, so somebody has judged the exit code.
         (thread != "main").then(|| with_stack(text))
     } else if let Some(heading) = from(OF_THREAD).or_else(|| from(OF_ASYNCIO)) {
         first_traceback(rest).or_else(|| Some(vec![heading.trim_end_matches(':').to_owned()]))
-    } else if let Some((_, text)) = split_at_marker(line, OF_NODE) {
+    } else if let Some((_, text)) = line.split_once(OF_NODE) {
         // A second warning only explains the first.
         (!text.starts_with("Unhandled promise rejection.")).then(|| with_stack(text))
     } else if is_heading_of_vitest(line) {
@@ -48,7 +52,7 @@ fn exception_at(line: &str, rest: &[&str]) -> Option<Vec<String>> {
 
 /// Splits `Exception in thread "name" text`.
 fn java_thread(line: &str) -> Option<(&str, &str)> {
-    split_at_marker(line, OF_THREAD)?.1.strip_prefix('"')?.split_once("\" ")
+    line.split_once(OF_THREAD)?.1.strip_prefix('"')?.split_once("\" ")
 }
 
 fn first_traceback(lines: &[&str]) -> Option<Vec<String>> {
@@ -59,7 +63,7 @@ fn first_traceback(lines: &[&str]) -> Option<Vec<String>> {
 }
 
 fn is_heading_of_vitest(line: &str) -> bool {
-    line.starts_with('⎯')
+    line.starts_with(RULE_OF_VITEST)
         && matches!(line.trim_matches(['⎯', ' ']), "Unhandled Rejection" | "Uncaught Exception")
 }
 
@@ -68,7 +72,7 @@ mod tests {
     use super::*;
 
     fn found(output: &str) -> Vec<String> {
-        find(&Vec::from_iter(output.lines()))
+        find(&PlainText::of(output.lines()))
     }
 
     #[test]

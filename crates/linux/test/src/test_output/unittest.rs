@@ -1,10 +1,12 @@
 //! Python's unittest.
 
 use super::crashes::python_traceback;
-use super::results::TestResults;
-use super::text::{split_at_marker, until, with_rest};
+use super::results::{Format, TestResults};
+use super::text::{until, with_rest};
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &[" ("], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     for (line, rest) in with_rest(lines) {
         if let Some(name) = full_name(line) {
@@ -39,7 +41,7 @@ fn failure(lines: &[&str]) -> Option<(String, Vec<String>)> {
 
 /// Reads `test (module.Class)`. Since Python 3.11 the brackets have the test's name too.
 fn full_name(text: &str) -> Option<String> {
-    let (test, rest) = split_at_marker(text, " (")?;
+    let (test, rest) = text.split_once(" (")?;
     let (path, _) = rest.split_once(')')?;
     let is_name = |name: &str| !name.contains(' ') && !name.starts_with(char::is_numeric);
     let suffix = format!(".{test}");

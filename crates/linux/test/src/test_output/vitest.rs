@@ -1,12 +1,14 @@
 //! Vitest. A test's name begins with its file.
 
 use super::crashes::exception;
-use super::results::TestResults;
+use super::results::{Format, TestResults};
 use super::text::{is_number, until, with_rest};
 
 const FAILURE: &str = " FAIL  ";
 
-pub(super) fn read(lines: &[&str]) -> TestResults {
+pub(super) const FORMAT: Format = Format { words: &[" RUN  v", " Test Files  "], read };
+
+fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     let is_own = |line: &&str| line.starts_with(" RUN  v") || line.starts_with(" Test Files  ");
     if !lines.iter().any(is_own) {

@@ -28,18 +28,19 @@ x-quorate:
 }
 
 #[test]
-fn a_listener_that_ends_in_few_runs_is_in_doubt_and_one_that_always_does_is_a_helper() {
+fn a_listener_that_ends_is_in_doubt_until_it_is_set_aside() {
     require!(need_programs(&["perl"]));
     let listen = "use Socket; socket(S, AF_INET, SOCK_STREAM, 0);
         bind(S, sockaddr_in($ARGV[0], INADDR_ANY)); listen(S, 9); sleep $ARGV[1]";
-    for (seconds, exit_code) in [("$(({seed} % 4 == 0 ? 2 : 999))", 3), ("2", 0)] {
+    for seconds in ["$(({seed} % 4 == 0 ? 2 : 999))", "2"] {
         let folder = require!(folder_with(&format!(
             "fails_on = 'panic'\nlength = '3s'\nsettle = '1s'\nleave_out = ['stall']\n[faults]\n[nodes]\n\
              command = 'perl listen.pl 71 {seconds} & exec perl listen.pl 70 999'"
         )));
         folder.write("listen.pl", listen);
-        let run = folder.run("run cluster.toml --from 1 --runs 8 --format json");
-        let judged = assurance(&run.expect_code(exit_code), "judged").join("\n");
-        assert_eq!(judged.contains("--known-failure ended:perl"), exit_code == 3, "{judged}");
+        let command = "run cluster.toml --from 1 --runs 4 --format json";
+        let judged = assurance(&folder.run(command).expect_code(3), "judged").join("\n");
+        assert!(judged.contains("--known-failure ended:perl"), "{judged}");
+        folder.run(&format!("{command} --known-failure ended:perl")).expect_code(0);
     }
 }

@@ -54,12 +54,9 @@ pub(super) fn statements(
         count: runs,
     });
     statements.extend(doubts(NEVER_ACCEPTED, ports.collect(), findings, is_verbose));
-    // A helper ends in every run, and a server only when something goes wrong.
-    let mut listeners = BTreeMap::clone(&findings.ended_listeners);
-    listeners.retain(|_, count| *count <= runs / 2);
     for (heading, kind, runs_by_name) in [
         (STARTED_WITHOUT_PEER, NEEDS_PEER, &*findings.services_needing_peers),
-        (ENDED_UNMISSED, ENDED, &listeners),
+        (ENDED_UNMISSED, ENDED, &*findings.ended_listeners),
     ] {
         let all = runs_by_name.iter().map(|(name, runs)| Doubt {
             name: format!("{kind}:{name}"),

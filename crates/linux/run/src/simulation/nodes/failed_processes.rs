@@ -7,8 +7,7 @@
 //! A local listener does not replace one that other machines could reach. A process that ends
 //! before the line `ready` belongs to the start.
 //!
-//! Where nothing is missed, one run cannot tell a server from a helper. The campaign does, by how many
-//! runs have that end.
+//! Where nothing is missed, only the user can tell a server from a helper, so the campaign is undecided.
 
 use std::sync::Arc;
 

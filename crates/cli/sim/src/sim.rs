@@ -4,7 +4,7 @@ use std::num::{NonZeroU64, NonZeroUsize};
 
 use clap::Args;
 use quorate_base::Error;
-use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, Extras, Pairs, junit};
+use quorate_cli_core::campaign::{self, CampaignArgs, CampaignFindings, Extras, Pairs};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_count;
 use quorate_cli_core::output::Output;
@@ -114,7 +114,7 @@ pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
     let findings = Some(measured);
     let extras = Extras { pairs, show, findings, measured: findings, ..Extras::default() };
     let find = &|name: &str, _: &_, _: Option<&_>| Ok(Scenario::find(name)?);
-    let exit = junit::recording_errors(args.campaign.junit.as_deref(), "sim", || {
+    let exit = args.campaign.recording_errors("sim", output, || {
         campaign::run(names.clone(), DEFAULT_SEEDS, find, &args.campaign(), extras, output)
     })?;
     if args.variant.has_mistake() && exit == Exit::Success && !args.scenarios.is_empty() {

@@ -319,8 +319,7 @@ pub fn run_with<S: Subject + 'static, F: Findings>(
     }
     let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args, reporter.and_then(|it| it.facts().all_runs))?,
-        None => begin(names, default_seeds, find, args)
-            .inspect_err(|error| args.record_error(error, output))?,
+        None => begin(names, default_seeds, find, args)?,
     };
     campaign.searches = searches::pooled(&campaign.searches, &campaign.report, pool)?;
     if let Some(known) = campaign.searches.read(searches::discoveries).filter(|_| !pool.is_empty())

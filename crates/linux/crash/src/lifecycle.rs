@@ -26,6 +26,7 @@ use super::check::{
 use super::crash_plan::CrashPlan;
 use super::findings::SweepFindings;
 use super::grid::Variant;
+use super::known_passes::Situation;
 use super::paths::shown_path;
 use super::repeated_states::Repeats;
 use super::report::{Evidence, FailureReport, has_met_fault};
@@ -80,8 +81,8 @@ struct Recovery {
     check: Check,
     /// Whether the command that runs now restores a file.
     is_restoring: bool,
-    /// The hash of the run before its check, if a pass of that check can serve other runs.
-    hash_before_check: Option<TraceHash>,
+    /// The run's hash and situation before its check, if a pass of that check can serve other runs.
+    shared: Option<(TraceHash, Situation)>,
 }
 
 impl Lifecycle for DisturbedRun {
@@ -157,10 +158,10 @@ impl Lifecycle for DisturbedRun {
             failure.known_as = None;
         }
         // A run has the same hash whether its check was made or remembered.
-        if let Some(hash) = self.recovery.as_ref().and_then(|it| it.hash_before_check)
+        if let Some((hash, _)) = self.recovery.as_ref().and_then(|it| it.shared.as_ref())
             && self.has_passed
         {
-            outcome.trace_hash = hash;
+            outcome.trace_hash = *hash;
         }
         outcome.add_findings(self.findings.clone());
         if let Some(report) = &self.report {
@@ -276,7 +277,12 @@ impl DisturbedRun {
             }
         };
         let first_operation = log.len();
-        let is_shared = self.can_share_pass(cx, fault, &found);
+        let situation =
+            self.can_share_pass(cx, fault, &found).then(|| Situation::of(cx, fault, &found));
+        // Whoever looks at a run wants to see its check.
+        let may_skip = cx.plan.is_of_campaign() && !cx.kernel.world.config.is_traced;
+        let known_pass =
+            situation.as_ref().filter(|_| may_skip).and_then(|it| baseline.passes.find(it));
         self.recovery = Some(Recovery {
             fault,
             found: found.clone(),
@@ -285,7 +291,7 @@ impl DisturbedRun {
             disturbed_operations: first_operation,
             check,
             is_restoring: matches!(self.purpose, Purpose::Trial(_)),
-            hash_before_check: is_shared.then_some(cx.kernel.world.hash),
+            shared: situation.map(|it| (cx.kernel.world.hash, it)),
         });
         match &self.purpose {
             Purpose::Log => return self.ask_check(cx, found),
@@ -294,15 +300,10 @@ impl DisturbedRun {
                 let words = restoration.prepare(cx);
                 return self.start_in_recovery(cx, &words);
             }
-            Purpose::Verdict => {
-                // Whoever looks at a run wants to see its check.
-                let may_skip =
-                    is_shared && cx.plan.is_of_campaign() && !cx.kernel.world.config.is_traced;
-                match may_skip.then(|| baseline.passes.find(fault, &found)).flatten() {
-                    Some(pass) => self.note_pass(cx, &pass),
-                    None => return self.ask_check(cx, found),
-                }
-            }
+            Purpose::Verdict => match known_pass {
+                Some(pass) => self.note_pass(cx, &pass),
+                None => return self.ask_check(cx, found),
+            },
         }
         *cx.phase = Phase::Over;
         Ok(())
@@ -357,8 +358,10 @@ impl DisturbedRun {
                 return Ok(());
             }
             CheckStep::Passed(pass) => {
-                if recovery.hash_before_check.is_some() && self.report.is_none() {
-                    baseline.passes.add(recovery.fault, recovery.found.clone(), pass.clone());
+                if let Some((_, situation)) = &recovery.shared
+                    && self.report.is_none()
+                {
+                    baseline.passes.add(situation.clone(), pass.clone());
                 }
                 self.note_pass(cx, &pass);
             }

@@ -88,7 +88,7 @@ impl Repeats {
             let plan = Plan { triggers: vec![trigger], ..self.plan.clone() };
             *left = disturb(&self.crash, &plan);
         }
-        left.as_ref().is_some_and(|files| found.has_files(files))
+        left.as_ref().is_some_and(|files| found.files.is_same(files))
     }
 }
 

@@ -32,7 +32,6 @@ pub struct ChangedFiles {
     pub(crate) origins: BTreeMap<PathBuf, Option<PathBuf>>,
     /// The host's files that have names to which no path has led, by their devices and inodes.
     pub(crate) hard_links: BTreeMap<(u64, u64), FileVersion>,
-    pub(crate) details: Details,
 }
 
 /// What a program can see of the files besides their [versions](FileVersion).
@@ -92,8 +91,8 @@ impl ChangedFiles {
         self.changes.keys().map(PathBuf::as_path)
     }
 
-    pub fn details(&self) -> &Details {
-        &self.details
+    pub fn is_same(&self, other: &ChangedFiles) -> bool {
+        self.changes == other.changes
     }
 
     /// What the machine has at any path, changed or not.

@@ -178,7 +178,7 @@ fn a_refusal_after_a_fault_prevents_a_pass_and_hides_no_failure() {
 }
 
 #[test]
-fn a_mode_or_a_link_that_a_kill_takes_for_good_is_a_failure() {
+fn a_mode_a_link_or_a_folder_that_a_kill_takes_for_good_is_a_failure() {
     let save = "mode=$(stat -c %a data); cp data t; chmod 600 t; echo new >> t";
     let relink = "to=$(readlink now) || exit 0";
     for (script, name) in [
@@ -186,13 +186,45 @@ fn a_mode_or_a_link_that_a_kill_takes_for_good_is_a_failure() {
         (format!("{save}; chmod $mode t; mv t data"), None),
         (format!("{relink}; rm now; ln -s ./$to now"), Some("lost-link")),
         (format!("{relink}; ln -sf ./$to next; mv -T next now"), None),
+        (
+            "[ $(readlink now) = data ] || exit 0; ln -sfn half now; ln -sfn whole now".to_owned(),
+            Some("wrong-link"),
+        ),
+        ("[ -d .spool ] || exit 0; rmdir .spool; mkdir .spool".to_owned(), Some("lost-folder")),
+        ("rmdir .spool; mkdir -p .spool".to_owned(), None),
+        ("[ -e .key ] || { : > .key; chmod 600 .key; }".to_owned(), Some("wrong-mode")),
+        (": >> .key; chmod 600 .key".to_owned(), None),
     ] {
         let folder = require!(project(&script));
+        std::fs::create_dir(folder.join(".spool")).unwrap();
         std::os::unix::fs::symlink("data", folder.join("now")).unwrap();
         let found = results(&folder, &["--faults", "kill"], name.is_some().into());
         let first = found.failures.first().and_then(|it| it["report"]["known_failure"].as_str());
         assert_eq!(first, name, "{script}");
     }
+}
+
+#[test]
+fn text_that_a_second_run_loses_counts_at_the_end_of_a_large_file() {
+    let recover = "[ ! -e mark ] || { head -n -1 data > t; mv t data; }";
+    let folder = require!(project(&format!(
+        "{recover}; : > mark; cp data t; echo new >> t; mv t data; rm mark"
+    )));
+    folder.write("data", &format!("{}\nlast\n", "x".repeat(3 << 19)));
+    let found = results(&folder, &["--faults", "kill", "--samples", "1"], 1);
+    let message = found.failures[0]["message"].as_str().unwrap();
+    assert!(message.contains("a second run leaves data"), "{message}");
+}
+
+#[test]
+fn a_check_is_repeated_on_the_same_files_at_a_later_time() {
+    let folder = require!(project("touch data; echo begun; sync .; sleep 9; sync .; touch data"));
+    let check = "grep -q old data && [ $(($(date +%s) - $(stat -c %Y data))) -lt 5 ]";
+    results(
+        &folder,
+        &["--faults", "kill", "--after-output", "--samples", "20", "--check", check],
+        1,
+    );
 }
 
 #[test]

@@ -49,7 +49,7 @@ impl<'a> Comparison<'a> {
     /// Whether all files together are as before the command, or as after it.
     pub(super) fn is_before_or_after(self) -> bool {
         self.found.files.paths().next().is_none()
-            || self.found.has_files(&self.reference.once.end.files)
+            || self.found.files.is_same(&self.reference.once.end.files)
     }
 
     /// Whether a file has none, or only a part, of what the command puts into it.

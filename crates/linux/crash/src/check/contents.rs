@@ -1,11 +1,13 @@
 //! Compares the bytes of files whose format is unknown.
 
-use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use quorate_linux::changed_files::FileBytes;
 
-/// Stores reserve files of gigabytes. So only equality looks beyond this many bytes.
+/// Stores reserve files of gigabytes. So only equality looks beyond this many bytes, and the words of
+/// plain text.
 const EXAMINED_BYTES: usize = 1 << 20;
+const EXAMINED_TEXT_BYTES: usize = 64 << 20;
 /// A disk loses no less than this at once.
 const SECTOR_BYTES: usize = 512;
 
@@ -27,8 +29,14 @@ impl Contents {
         self.read(EXAMINED_BYTES).unwrap_or_default()
     }
 
+    /// Whether [`Contents::words`] has all of them.
     pub(super) fn is_fully_examined(&self) -> bool {
-        self.len() <= EXAMINED_BYTES as u64
+        self.len() <= self.bytes_with_words() as u64
+    }
+
+    fn bytes_with_words(&self) -> usize {
+        let is_long_text = self.len() > EXAMINED_BYTES as u64 && self.is_text();
+        if is_long_text { EXAMINED_TEXT_BYTES } else { EXAMINED_BYTES }
     }
 
     pub(super) fn read(&self, max_len: usize) -> Option<Vec<u8>> {
@@ -84,13 +92,13 @@ impl Contents {
     }
 
     pub(super) fn words(&self) -> Words {
-        let mut counts = BTreeMap::new();
-        let head = self.head();
-        let words = head.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
-        for word in words.filter(|word| !word.is_empty()) {
-            *counts.entry(word.to_vec()).or_default() += 1;
-        }
-        Words(counts)
+        let bytes = self.read(self.bytes_with_words()).unwrap_or_default();
+        let words = bytes.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let mut hashes =
+            Vec::from_iter(words.filter(|it| !it.is_empty()).map(|it| hasher.hash_one(it)));
+        hashes.sort_unstable();
+        Words(hashes)
     }
 }
 
@@ -101,7 +109,9 @@ fn is_zero(bytes: &[u8]) -> bool {
 /// How often each run of letters and digits occurs. That stays the same when a file is formatted or
 /// sorted. C³ (Jiang et al., FSE 2016) counts bytes to the same end, but in those a new time stamp
 /// looks like lost data.
-pub(super) struct Words(BTreeMap<Vec<u8>, usize>);
+///
+/// It has their hashes in order, each as often as its word occurs.
+pub(super) struct Words(Vec<u64>);
 
 impl Words {
     pub(super) fn is_empty(&self) -> bool {
@@ -109,22 +119,23 @@ impl Words {
     }
 
     pub(super) fn distinct(&self) -> usize {
-        self.0.len()
+        self.0.chunk_by(u64::eq).count()
     }
 
     pub(super) fn also_in(self, file: &Contents) -> Words {
-        self.combine(file, usize::min)
+        self.select(file, true)
     }
 
     pub(super) fn not_in(self, file: &Contents) -> Words {
-        self.combine(file, usize::saturating_sub)
+        self.select(file, false)
     }
 
-    fn combine(mut self, file: &Contents, count_of: fn(usize, usize) -> usize) -> Words {
-        let Words(others) = file.words();
-        self.0.retain(|word, count| {
-            *count = count_of(*count, others.get(word).copied().unwrap_or(0));
-            *count > 0
+    /// Each occurrence in the file stands for one of these.
+    fn select(mut self, file: &Contents, is_in_file: bool) -> Words {
+        let mut others = file.words().0.into_iter().peekable();
+        self.0.retain(|word| {
+            while others.next_if(|other| other < word).is_some() {}
+            others.next_if_eq(word).is_some() == is_in_file
         });
         self
     }

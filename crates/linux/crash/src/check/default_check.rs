@@ -236,7 +236,7 @@ impl Suspects {
     ) -> Option<Finding> {
         self.pass.second_run = SecondRun::Works;
         self.pass.stale_locks = self.retries.removed_locks();
-        if let Some(path) = second_run::destroyed_file(files, second_run) {
+        if let Some(path) = second_run::destroyed_file(files, second_run, &mut self.pass) {
             let harmed = Comparison { found: second_run, ..files }.harmed(path);
             return Some(Finding::new(FindingKind::LostInSecondRun, vec![harmed], None));
         }
@@ -247,8 +247,9 @@ impl Suspects {
         }
         // A program may ignore an error of `chmod`, since some file systems have no modes.
         if !is_error(self.fault)
-            && let Some((kind, path)) = second_run::lost_metadata(files, second_run)
+            && let Some((lost, path)) = second_run::lost_metadata(files, second_run)
         {
+            let kind = FindingKind::LostMetadata(lost);
             return Some(Finding::new(kind, vec![files.harmed(path)], Some(&second_run.ending)));
         }
         let mut unknown = self.unknown.iter();

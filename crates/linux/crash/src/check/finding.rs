@@ -110,10 +110,8 @@ pub(crate) enum FindingKind {
     WorkNotDone(Undone),
     /// The fault has left a file's data whole, and the second run has destroyed them.
     LostInSecondRun,
-    /// A kill has left a file with another mode, and a second run keeps that.
-    WrongMode,
-    /// A kill has removed a link that was to be replaced, and a second run does not make it again.
-    LostLink,
+    /// A kill has come between two steps, and a second run does not make up for the later one.
+    LostMetadata(Metadata),
     /// The second run fails, as the command never does without a fault.
     NoLongerWorks,
     ReaderFails,
@@ -121,6 +119,27 @@ pub(crate) enum FindingKind {
     ReaderLacksData,
     CheckFailed,
     CheckHangs,
+}
+
+/// What a path can lose besides its contents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Metadata {
+    Mode,
+    Link,
+    /// That of a link.
+    Target,
+    Folder,
+}
+
+impl Metadata {
+    pub(crate) fn name_of_failure(self) -> &'static str {
+        match self {
+            Metadata::Mode => "wrong-mode",
+            Metadata::Link => "lost-link",
+            Metadata::Target => "wrong-link",
+            Metadata::Folder => "lost-folder",
+        }
+    }
 }
 
 /// The part of its work on a path that a command has left out.

@@ -31,12 +31,7 @@ pub(crate) struct Observation {
 impl Observation {
     /// Whether both have ended in the same way, and with the same files.
     pub(crate) fn is_like(&self, other: &Observation) -> bool {
-        self.ending.status == other.ending.status && self.has_files(&other.files)
-    }
-
-    pub(crate) fn has_files(&self, files: &ChangedFiles) -> bool {
-        self.files.paths().eq(files.paths())
-            && files.paths().all(|path| self.files.get(path) == files.get(path))
+        self.ending.status == other.ending.status && self.files.is_same(&other.files)
     }
 
     pub(super) fn at(&self, path: &Path) -> Contents {

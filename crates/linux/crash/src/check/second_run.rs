@@ -11,56 +11,87 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_linux::changed_files::FileKind;
+use quorate_linux::changed_files::{FileKind, FileVersion};
 
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::{is_rebuilt, is_restored, judge_text};
-use super::finding::{FindingKind, Verdict};
+use super::finding::{Metadata, Pass, Verdict};
 use super::reference::Observation;
 
 /// Each takes a run of the command.
 const MAX_EXAMINED_FILES: usize = 3;
 
 /// A file that the fault has spared, and that has lost data in the second run. A recovery does that
-/// if it takes an unfinished leftover for a whole one.
+/// if it takes an unfinished leftover for a whole one. What cannot be examined becomes undecided.
 pub(super) fn destroyed_file<'a>(
     files: Comparison<'a>,
     second_run: &'a Observation,
+    pass: &mut Pass,
 ) -> Option<&'a Path> {
     let reference = files.reference;
     let later = Comparison { reference, found: second_run };
-    let suspects = second_run.files.paths().filter(|path| {
-        reference.keeps_data_in(path)
-            && !is_restored(reference, path, second_run)
-            && later.versions(path).lacks_kept_text()
-            && !files.versions(path).lacks_kept_text()
-    });
-    suspects.take(MAX_EXAMINED_FILES).find(|path| {
-        judge_text(later, path, second_run) == Some(Verdict::Lost)
-            && !is_rebuilt(files, path, second_run)
-    })
+    let changed = second_run
+        .files
+        .paths()
+        .filter(|path| reference.keeps_data_in(path) && !is_restored(reference, path, second_run));
+    let mut examined_files = 0;
+    for path in changed {
+        let (left, found) = (second_run.at(path), files.found.at(path));
+        let is_suspect =
+            later.versions(path).lacks_kept_text() && !files.versions(path).lacks_kept_text();
+        if is_suspect && examined_files < MAX_EXAMINED_FILES {
+            examined_files += 1;
+            if judge_text(later, path, second_run) == Some(Verdict::Lost)
+                && !is_rebuilt(files, path, second_run)
+            {
+                return Some(path);
+            }
+        } else if is_suspect
+            || left.is_text() && !left.is_fully_examined() && !left.starts_with(&found)
+        {
+            pass.undecided.insert(path.to_owned());
+        }
+    }
+    None
 }
 
-/// A path that has lost its mode or its link between two steps of the command, for good.
+/// A path that has lost something between two steps of the command, and that a second run leaves so.
 pub(super) fn lost_metadata<'a>(
     files: Comparison<'a>,
     second_run: &Observation,
-) -> Option<(FindingKind, &'a Path)> {
-    let expected = &files.reference.once.end.files;
-    files.found.files.paths().filter(|path| files.reference.is_wanted(path)).find_map(|path| {
-        let sound = [expected.original(path)?, expected.get(path)?];
-        let harm = |run: &Observation| match run.files.get(path) {
-            None => sound
-                .iter()
-                .all(|it| matches!(it.kind, FileKind::Link(_)))
-                .then_some(FindingKind::LostLink),
-            Some(left) => {
-                sound.iter().all(|it| it.mode != left.mode).then_some(FindingKind::WrongMode)
-            }
-        };
-        let kind = harm(files.found).filter(|kind| harm(second_run) == Some(*kind))?;
-        files.reference.twice().is_some_and(|run| harm(&run.end).is_none()).then_some((kind, path))
+) -> Option<(Metadata, &'a Path)> {
+    let reference = files.reference;
+    let expected = &reference.once.end.files;
+    files.found.files.paths().filter(|path| !reference.is_incidental(path)).find_map(|path| {
+        let (before, after) = (expected.original(path), expected.get(path)?);
+        let harm = |run: &Observation| lost_between(before.as_ref(), &after, run.files.get(path));
+        let lost = harm(files.found).filter(|lost| harm(second_run) == Some(*lost))?;
+        reference.twice().is_some_and(|run| harm(&run.end).is_none()).then_some((lost, path))
     })
+}
+
+/// What a path that is `left` so has neither as `before` the command, nor as `after` it.
+fn lost_between(
+    before: Option<&FileVersion>,
+    after: &FileVersion,
+    left: Option<FileVersion>,
+) -> Option<Metadata> {
+    let Some(left) = left else {
+        return match (&before?.kind, &after.kind) {
+            (FileKind::Link(_), FileKind::Link(_)) => Some(Metadata::Link),
+            (FileKind::Folder, FileKind::Folder) => Some(Metadata::Folder),
+            _ => None,
+        };
+    };
+    if left == *after || before == Some(&left) {
+        return None;
+    }
+    if let (FileKind::Link(_), FileKind::Link(_)) = (&left.kind, &after.kind) {
+        return Some(Metadata::Target);
+    }
+    // A new file that is unfinished is judged by its contents.
+    let has_no_sound_mode = before.map_or(left.kind == after.kind, |it| it.mode != left.mode);
+    (has_no_sound_mode && left.mode != after.mode).then_some(Metadata::Mode)
 }
 
 /// The files that a fault has left old beside new ones, unless the second run has made them all as

@@ -83,7 +83,7 @@ use self::terminals::Terminal;
 use self::timers::{Effect, Timers};
 pub use self::world::NameStatus;
 use self::world::{KernelEvent, World};
-use crate::changed_files::ChangedFiles;
+use crate::changed_files::{ChangedFiles, Details};
 use crate::loss_states::{LossState, LossStates, PossibleLoss};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
 use crate::observations::Observation;
@@ -181,6 +181,10 @@ impl Kernel {
     /// How the files of a machine without an image differ from the host's.
     pub fn changed_files(&self, node: NodeId) -> ChangedFiles {
         self.storage[node.index()].tree.changed_files(&self.mounts[node])
+    }
+
+    pub fn details_of_files(&self, node: NodeId) -> Details {
+        self.storage[node.index()].tree.details_of_files(&self.mounts[node])
     }
 
     /// The files on a machine's disk that programs have mapped for writing.

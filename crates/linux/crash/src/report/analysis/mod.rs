@@ -21,7 +21,7 @@ use super::contents::Contents;
 use super::facts::{FailureReport, FileStates, LaterCommand};
 use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
-use crate::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
+use crate::check::{Ending, Finding, FindingKind, HarmedFile, Metadata, Undone};
 use crate::findings::{FailedRun, SweepFindings};
 use crate::grid::Variant;
 use crate::wrong_line::WrongLine;
@@ -130,7 +130,7 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
             diagnosis =
                 error.map(|operation| Diagnosis { mistake: Mistake::IgnoredError, operation });
         }
-        FindingKind::WrongMode | FindingKind::LostLink => diagnosis = None,
+        FindingKind::LostMetadata(_) => diagnosis = None,
         FindingKind::WorkNotDone(_) | FindingKind::DataLost | FindingKind::LostInSecondRun => {}
     }
     vec![Suspect { files: finding.files.clone(), diagnosis }]
@@ -138,9 +138,10 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
 
 /// A check may name its failure. That name stands in for the diagnosis if the operations show none.
 fn name_of_failure(finding: &Finding, culprit: Option<&Suspect<'_>>) -> String {
+    if let FindingKind::LostMetadata(lost) = finding.kind {
+        return lost.name_of_failure().to_owned();
+    }
     match (name_given_by(finding), name_of(culprit)) {
-        _ if finding.kind == FindingKind::WrongMode => "wrong-mode".to_owned(),
-        _ if finding.kind == FindingKind::LostLink => "lost-link".to_owned(),
         (Some(given), own) if own == UNEXPLAINED || !given.starts_with(UNEXPLAINED) => {
             in_one_line(given)
         }
@@ -191,10 +192,7 @@ fn headline(finding: &Finding, files: &[HarmedFile], evidence: &Evidence<'_>) ->
     };
     let when = if evidence.of_recovery().is_empty() { "" } else { " in the recovery" };
     let consequence = match kind {
-        FindingKind::DataLost
-        | FindingKind::LostInSecondRun
-        | FindingKind::WrongMode
-        | FindingKind::LostLink => None,
+        FindingKind::DataLost | FindingKind::LostInSecondRun | FindingKind::LostMetadata(_) => None,
         FindingKind::NoLongerWorks => Some("the command no longer works"),
         FindingKind::ReaderFails => Some("the reader fails"),
         FindingKind::ReaderLacksData => Some("the reader misses data"),
@@ -222,7 +220,8 @@ fn condition_of(kind: FindingKind, file: &HarmedFile) -> &'static str {
         FindingKind::WorkNotDone(Undone::Removal) => "behind",
         FindingKind::WorkNotDone(Undone::Link) => "unchanged",
         FindingKind::WorkNotDone(Undone::Mode) => "with its old mode",
-        FindingKind::WrongMode => "with another mode",
+        FindingKind::LostMetadata(Metadata::Mode) => "with another mode",
+        FindingKind::LostMetadata(Metadata::Target) => "with another target",
         _ => condition_of_contents(file),
     }
 }

@@ -9,7 +9,7 @@ use super::inode::{Inode, InodeId, InodeKind, SuperblockId};
 use super::layer::times_at;
 use super::mounts::Mounts;
 use super::tree::Tree;
-use crate::changed_files::{ChangedFiles, FileBytes, FileKind, FileVersion, Metadata};
+use crate::changed_files::{ChangedFiles, Details, FileBytes, FileKind, FileVersion, Metadata};
 use crate::host_files::HostFiles;
 
 /// A time of modification that is further from the last change may have been set by a program.
@@ -33,19 +33,11 @@ impl Tree {
             hidden: mounts.view.unlisted.clone(),
             ..ChangedFiles::default()
         };
-        let own = self.walk(InodeId::ROOT).into_iter();
-        files.details.own_files =
-            own.map(|(path, id)| (path, version_of(&self[id], &mounts.host))).collect();
         let Some(root) = self.imported(mounts.layer, Path::new("/")) else { return files };
         let mut versions = BTreeMap::new();
         let mut in_place = BTreeSet::new();
-        let mut times = BTreeSet::new();
         for (path, id) in self.walk(root) {
             let inode = &self[id];
-            if inode.has_new_time() {
-                times.insert((inode.times.modified, path.clone()));
-            }
-            files.details.metadata.extend(inode.new_metadata().map(|it| (path.clone(), it)));
             let is_in_place = !inode.was_moved()
                 && self.parent(id).is_none_or(|parent| in_place.contains(&parent));
             if is_in_place {
@@ -70,8 +62,23 @@ impl Tree {
             }
         }
         files.add(versions);
-        files.details.by_age = times.into_iter().map(|(_, path)| path).collect();
         files
+    }
+
+    pub(in crate::kernel) fn details_of_files(&self, mounts: &Mounts) -> Details {
+        let own = self.walk(InodeId::ROOT).into_iter();
+        let own_files = own.map(|(path, id)| (path, version_of(&self[id], &mounts.host))).collect();
+        let root = self.imported(mounts.layer, Path::new("/"));
+        let mut times = BTreeSet::new();
+        let mut metadata = BTreeMap::new();
+        for (path, id) in root.into_iter().flat_map(|root| self.walk(root)) {
+            let inode = &self[id];
+            if inode.has_new_time() {
+                times.insert((inode.times.modified, path.clone()));
+            }
+            metadata.extend(inode.new_metadata().map(|it| (path, it)));
+        }
+        Details { by_age: times.into_iter().map(|(_, path)| path).collect(), metadata, own_files }
     }
 
     /// The path of an entry of the host, and the one that it would have where its folder is now.

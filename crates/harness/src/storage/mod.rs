@@ -35,6 +35,8 @@ use crate::role::{self, Duty};
 const DEFAULT_CASES: u32 = 8;
 /// An engine may write a large value in hundreds of pages, which are all alike.
 const READY_MADE_SAMPLES: u32 = 8;
+/// An engine flushes, rotates and compacts by itself only after so many operations.
+const READY_MADE_LONG_CASE: RangeInclusive<usize> = 32..=64;
 
 /// A test that a storage engine keeps what it has acknowledged, whenever it crashes.
 ///
@@ -137,7 +139,14 @@ impl<'a, E: MapEngine> Storage<'a, Map, AsMap<E>> {
     /// Storage::map(|folder| Ok(Table::open(folder)?)).run();
     /// ```
     pub fn map(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
-        Storage::new(move |folder| open(folder).map(AsMap)).samples(READY_MADE_SAMPLES)
+        Storage::new(move |folder| open(folder).map(AsMap)).ready_made()
+    }
+}
+
+impl<'a, E: MapEngine> Storage<'a, Map<false>, AsMap<E>> {
+    /// [`Storage::map`] for an engine that has no atomic batches. Each commit has one change.
+    pub fn map_without_batches(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
+        Storage::new(move |folder| open(folder).map(AsMap)).ready_made()
     }
 }
 
@@ -145,7 +154,7 @@ impl<'a, E: LogEngine> Storage<'a, Log, AsLog<E>> {
     /// A test of a log: appends of up to a megabyte, reads, and the engine's own maintenance. `open` is
     /// as for [`Storage::new`].
     pub fn log(open: impl Fn(&Path) -> Result<E> + 'a) -> Self {
-        Storage::new(move |folder| open(folder).map(AsLog)).samples(READY_MADE_SAMPLES)
+        Storage::new(move |folder| open(folder).map(AsLog)).ready_made()
     }
 }
 
@@ -160,6 +169,11 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
         }
     }
 
+    fn ready_made(mut self) -> Self {
+        self.settings.long_length = Some(READY_MADE_LONG_CASE);
+        self.samples(READY_MADE_SAMPLES)
+    }
+
     /// How many cases the test tries. The default is 8, and `QUORATE_RUNS` overrides it.
     pub fn cases(mut self, cases: u32) -> Self {
         self.options.count = cases;
@@ -170,6 +184,7 @@ impl<'a, M: Model, E: Engine<M>> Storage<'a, M, E> {
     /// proportion, unless you set [`samples`](Storage::samples).
     pub fn operations(mut self, count: RangeInclusive<usize>) -> Self {
         self.settings.length = count;
+        self.settings.long_length = None;
         self
     }
 

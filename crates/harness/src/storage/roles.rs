@@ -19,6 +19,8 @@ pub(super) const CHECK_ROLE: &str = "check";
 /// The same, but it accepts any harm to a store that was never finished.
 pub(super) const CHECK_CREATED_ROLE: &str = "check-created";
 pub(super) const UNDISTURBED_ROLE: &str = "undisturbed";
+/// With these a check begins to say how far the engine had come.
+pub(super) const PROGRESS_WORDS: &str = "the engine has acknowledged";
 
 /// A recovered engine gets so many operations, and is then opened once more. A torn record at the end
 /// of a log often does no harm until others follow it.
@@ -267,8 +269,8 @@ fn read_allowed<M: Model>(
 fn describe(progress: &Progress) -> String {
     let durable = progress.numbers_of(Event::Durable).last().unwrap_or(0);
     let mut text = match durable {
-        0 => "the engine has acknowledged nothing".to_owned(),
-        _ => format!("the engine has acknowledged operation {durable}"),
+        0 => format!("{PROGRESS_WORDS} nothing"),
+        _ => format!("{PROGRESS_WORDS} operation {durable}"),
     };
     if progress.begun() > durable {
         text += &format!(", and begun operation {}", progress.begun());

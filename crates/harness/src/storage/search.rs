@@ -3,11 +3,14 @@
 
 use std::cell::Cell;
 use std::marker::PhantomData;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use serde_json::Value;
+
 use super::case::Case;
-use super::roles::{CHECK_CREATED_ROLE, CHECK_ROLE, WRITE_ROLE, is_empty};
+use super::roles::{CHECK_CREATED_ROLE, CHECK_ROLE, PROGRESS_WORDS, WRITE_ROLE, is_empty};
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
 use super::undisturbed::{self, Undisturbed};
@@ -52,8 +55,13 @@ enum Failure {
     Undisturbed(String),
     /// It needs none to hang either. Each attempt to shrink that would wait for long.
     Hang(String),
-    /// With the number of operations that had begun, as far as the check tells.
-    Fault(StorageFault, usize),
+    Fault {
+        fault: StorageFault,
+        /// The number of operations that had begun, as far as the check tells.
+        begun: usize,
+        /// The words for each further failure of the same sweep.
+        others: Vec<String>,
+    },
 }
 
 pub(super) fn run<M: Model>(
@@ -114,7 +122,10 @@ impl<M: Model> Search<'_, M> {
     fn try_new_cases(&self) -> Result<(), String> {
         let first_seed = self.options.first_seed()?;
         let wanted = self.options.count()?;
-        self.try_without_faults(first_seed, wanted * UNDISTURBED_PER_CASE)?;
+        self.try_without_faults(&self.settings.length, first_seed, wanted * UNDISTURBED_PER_CASE)?;
+        if let Some(length) = &self.settings.long_length {
+            self.try_without_faults(length, first_seed, wanted)?;
+        }
         self.sweeps_creation.set(false);
         let mut evidence = Evidence::default();
         let mut tried = 0;
@@ -172,11 +183,16 @@ impl<M: Model> Search<'_, M> {
         Ok(())
     }
 
-    fn try_without_faults(&self, first_seed: u64, cases: u64) -> Result<(), String> {
+    fn try_without_faults(
+        &self,
+        length: &RangeInclusive<usize>,
+        first_seed: u64,
+        cases: u64,
+    ) -> Result<(), String> {
         let begun = Instant::now();
         let seeds = (0..cases).map(|number| first_seed.wrapping_add(number));
         for seed in seeds.take_while(|_| begun.elapsed() < MAX_UNDISTURBED_TIME) {
-            let case = self.settings.generate_case(seed);
+            let case = self.settings.generate_case_of(length, seed);
             if let Outcome::Failed(failure) = self.try_case(&case, &[])? {
                 return Err(self.investigate(seed, case, failure)?);
             }
@@ -187,9 +203,11 @@ impl<M: Model> Search<'_, M> {
     /// Shrinks and saves a case, and returns the test's report.
     fn investigate(&self, seed: u64, found: Case, mut failure: Failure) -> Result<String, String> {
         let length = found.0.len();
-        let (faults, begun_operations) = match failure {
-            Failure::Fault(fault, begun) => (vec![fault], Some(begun)),
-            Failure::Undisturbed(_) | Failure::Hang(_) => (Vec::new(), None),
+        let (faults, begun_operations, others) = match &failure {
+            Failure::Fault { fault, begun, others } => {
+                (vec![*fault], Some(*begun), others.concat())
+            }
+            Failure::Undisturbed(_) | Failure::Hang(_) => (Vec::new(), None, String::new()),
         };
         self.files.tell(&format!("the case of seed {seed} fails; shrinking its operations"));
         let begun = Instant::now();
@@ -206,8 +224,12 @@ impl<M: Model> Search<'_, M> {
             true
         });
         let saved = self.files.save_failure("txt", &saved_text::<M>(&case));
+        let others = match others.is_empty() {
+            true => others,
+            false => format!("Before it was shrunk, the case had other failures too:\n{others}\n"),
+        };
         Ok(format!(
-            "{}\nThe operations, shrunk from the {length} of QUORATE_SEED={seed}:\n{}\n{saved}",
+            "{}\nThe operations, shrunk from the {length} of QUORATE_SEED={seed}:\n{}\n{others}{saved}",
             self.report(&case, &failure)?,
             case.listing::<M>(),
         ))
@@ -219,7 +241,7 @@ impl<M: Model> Search<'_, M> {
                 format!("{UNDISTURBED_HEADLINE}\n{output}")
             }
             // This also leaves the files that the report names.
-            Failure::Fault(fault, _) => self.sweep_for_report(case, &[*fault])?,
+            Failure::Fault { fault, .. } => self.sweep_for_report(case, &[*fault])?,
         })
     }
 
@@ -231,16 +253,18 @@ impl<M: Model> Search<'_, M> {
             return Ok(Outcome::Undecided);
         }
         let finished = self.sweep(case, faults, "json")?;
-        let first = finished.first_json();
+        let lines = finished.json_lines();
+        let mut reports = lines.iter().map(|line| &line["report"]).filter(|it| it.is_object());
+        let first = reports.next().unwrap_or(&Value::Null);
         match (finished.exit, faults.iter().find(|fault| first["fault"] == fault.name())) {
             (Exit::Passed, _) => {
                 Record::read(self.files, &self.files.path("out")).map(Outcome::Passed)
             }
             (Exit::Undecided, _) => Ok(Outcome::Undecided),
             (Exit::Failed, Some(fault)) => {
-                let begun =
-                    last_operation_in(first["check"]["output"][0].as_str().unwrap_or_default());
-                Ok(Outcome::Failed(Failure::Fault(*fault, begun)))
+                let begun = last_operation_in(&words_of_check(first));
+                let others = reports.map(summary_of).collect();
+                Ok(Outcome::Failed(Failure::Fault { fault: *fault, begun, others }))
             }
             _ => Err(format!("{}\nThe operations:\n{}", finished.text(), case.listing::<M>())),
         }
@@ -303,12 +327,26 @@ impl<M: Model> Search<'_, M> {
     }
 }
 
-/// The highest number that follows the word "operation" in the first words of a check. Without any,
-/// the fault has come before the first.
-fn last_operation_in(line: &str) -> usize {
-    let progress = line.split(';').next().unwrap_or_default();
+/// The last lines that the check of a report has printed.
+fn words_of_check(report: &Value) -> Vec<&str> {
+    report["check"]["output"].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
+}
+
+/// The name and the headline of a failure, and what its check has said.
+fn summary_of(report: &Value) -> String {
+    let [name, headline] =
+        ["known_failure", "headline"].map(|it| report[it].as_str().unwrap_or_default());
+    let said = words_of_check(report).into_iter().map(|line| format!("    | {line}\n"));
+    format!("  {name}: {headline}\n{}", String::from_iter(said))
+}
+
+/// The highest number of an operation in what a check says of the engine's progress. Without any, the
+/// fault has come before the first.
+fn last_operation_in(lines: &[&str]) -> usize {
+    let progress =
+        lines.iter().find_map(|line| line.split_once(PROGRESS_WORDS)?.1.split(';').next());
     let number = |rest: &str| rest.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
-    progress.split("operation ").skip(1).filter_map(number).max().unwrap_or(1)
+    progress.unwrap_or_default().split("operation ").skip(1).filter_map(number).max().unwrap_or(1)
 }
 
 fn sorted_letters(text: &str) -> Vec<char> {

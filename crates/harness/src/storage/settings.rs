@@ -52,6 +52,8 @@ pub enum FileSystem {
 #[derive(Debug)]
 pub(super) struct Settings {
     pub(super) length: RangeInclusive<usize>,
+    /// That of some further cases, which get no faults.
+    pub(super) long_length: Option<RangeInclusive<usize>>,
     pub(super) faults: Vec<StorageFault>,
     pub(super) file_system: FileSystem,
     pub(super) samples: u32,
@@ -64,6 +66,7 @@ impl Default for Settings {
     fn default() -> Settings {
         Settings {
             length: 4..=16,
+            long_length: None,
             faults: StorageFault::ALL.to_vec(),
             file_system: FileSystem::default(),
             samples: u32::MAX,
@@ -76,9 +79,13 @@ impl Default for Settings {
 
 impl Settings {
     pub(super) fn generate_case(&self, seed: u64) -> Case {
+        self.generate_case_of(&self.length, seed)
+    }
+
+    pub(super) fn generate_case_of(&self, length: &RangeInclusive<usize>, seed: u64) -> Case {
         let may_kill =
             self.faults.iter().any(|it| matches!(it, StorageFault::Kill | StorageFault::PowerLoss));
-        Case::generate(seed, self.length.clone(), may_kill)
+        Case::generate(seed, length.clone(), may_kill)
     }
 
     /// The flags of `quorate crash`, except for the faults.

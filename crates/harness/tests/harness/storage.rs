@@ -291,6 +291,13 @@ mod samples {
         storage.cases(1).operations(2..=2).faults([StorageFault::Kill]).run();
     }
 
+    #[test]
+    #[ignore = "a sample"]
+    fn ready_map_without_batches() {
+        let storage = Storage::map_without_batches(|folder| Ok(Files(folder.into())));
+        storage.cases(1).operations(2..=2).faults([StorageFault::Kill]).run();
+    }
+
     /// It has no state, and so nothing to lose.
     #[derive(Clone, Debug, Default, PartialEq)]
     struct Nothing;
@@ -451,6 +458,13 @@ fn the_ready_made_models_pass_a_sound_engine_and_know_what_finds_bugs() {
         package.rebuild_with(flaw);
         package.test(sample).assert_fails_with(&["it holds a wrong state"]);
     }
+}
+
+#[test]
+fn a_map_without_batches_need_not_commit_several_changes_at_once() {
+    let mut package = require!(Package::new());
+    package.rebuild_with("splits");
+    package.test("ready_map_without_batches").assert_passes_with(&["no failure in 1 case"]);
 }
 
 #[test]

@@ -37,6 +37,25 @@ impl Blob {
         bytes.truncate(self.len);
         bytes
     }
+
+    pub(super) fn of_len(len: impl Strategy<Value = usize>) -> impl Strategy<Value = Blob> {
+        (len, any::<u16>().no_shrink()).prop_map(|(len, seed)| Blob { len, seed })
+    }
+
+    /// Any blob, but often one that is as long as a `stored` value. It then fits just where that was.
+    pub(super) fn beside(stored: Option<Digest>) -> BoxedStrategy<Blob> {
+        match stored {
+            Some(Digest { len, .. }) => {
+                prop_oneof![2 => any::<Blob>(), 1 => Blob::of_len(Just(len))].boxed()
+            }
+            None => any::<Blob>(),
+        }
+    }
+
+    /// Other bytes of the same length.
+    pub(super) fn variant(self, number: u16) -> Blob {
+        Blob { seed: self.seed.wrapping_add(number), ..self }
+    }
 }
 
 impl Arbitrary for Blob {
@@ -51,7 +70,7 @@ impl Arbitrary for Blob {
             8 => of_order(7..15),
             2 => of_order(15..20),
         ];
-        (len, any::<u16>().no_shrink()).prop_map(|(len, seed)| Blob { len, seed }).boxed()
+        Blob::of_len(len).boxed()
     }
 }
 

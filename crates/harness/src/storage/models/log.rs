@@ -45,11 +45,11 @@ impl Model for Log {
     type Answer = Option<Log>;
 
     fn operations() -> impl Strategy<Value = LogOperation> {
-        prop_oneof![
-            8 => any::<Blob>().prop_map(LogOperation::Append),
-            1 => Just(LogOperation::Read),
-            1 => Just(LogOperation::Maintain),
-        ]
+        operations_with(any::<Blob>())
+    }
+
+    fn next_operations(&self) -> impl Strategy<Value = LogOperation> {
+        operations_with(Blob::beside(self.0.last().copied()))
     }
 
     fn apply(&mut self, operation: &LogOperation) -> Option<Log> {
@@ -58,6 +58,14 @@ impl Model for Log {
         }
         matches!(operation, LogOperation::Read).then(|| self.clone())
     }
+}
+
+fn operations_with(records: BoxedStrategy<Blob>) -> impl Strategy<Value = LogOperation> {
+    prop_oneof![
+        8 => records.prop_map(LogOperation::Append),
+        1 => Just(LogOperation::Read),
+        1 => Just(LogOperation::Maintain),
+    ]
 }
 
 /// A [`LogEngine`] as an [`Engine`].

@@ -210,10 +210,16 @@ fn text_that_a_second_run_loses_counts_at_the_end_of_a_large_file() {
     let folder = require!(project(&format!(
         "{recover}; : > mark; cp data t; echo new >> t; mv t data; rm mark"
     )));
-    folder.write("data", &format!("{}\nlast\n", "x".repeat(3 << 19)));
-    let found = results(&folder, &["--faults", "kill", "--samples", "1"], 1);
+    let flags = ["--faults", "kill", "--samples", "1"];
+    let first_line = "x".repeat(1 << 20);
+    folder.write("data", &format!("{first_line}\n{}\n", "y".repeat(1 << 18)));
+    let found = results(&folder, &flags, 1);
     let message = found.failures[0]["message"].as_str().unwrap();
     assert!(message.contains("a second run leaves data"), "{message}");
+
+    // A recovery that drops so little may only be making an index anew.
+    folder.write("data", &format!("{}\nlast\n", &first_line[..100]));
+    assert_eq!(results(&folder, &flags, 3).summary["unjudged_files"][0], "data");
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn a_listener_that_ends_is_in_doubt_until_it_is_set_aside() {
              command = 'perl listen.pl 71 {seconds} & exec perl listen.pl 70 999'"
         )));
         folder.write("listen.pl", listen);
-        let command = "run cluster.toml --from 1 --runs 4 --format json";
+        let command = "run cluster.toml --from 1 --runs 8 --format json";
         let judged = assurance(&folder.run(command).expect_code(3), "judged").join("\n");
         assert!(judged.contains("--known-failure ended:perl"), "{judged}");
         folder.run(&format!("{command} --known-failure ended:perl")).expect_code(0);

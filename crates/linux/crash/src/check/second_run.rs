@@ -41,11 +41,13 @@ pub(super) fn destroyed_file<'a>(
             later.versions(path).lacks_kept_text() && !files.versions(path).lacks_kept_text();
         if is_suspect && examined_files < MAX_EXAMINED_FILES {
             examined_files += 1;
-            if judge_text(later, path, second_run) == Some(Verdict::Lost)
-                && !is_rebuilt(files, path, second_run)
-            {
+            if judge_text(later, path, second_run) != Some(Verdict::Lost) {
+                continue;
+            } else if !is_rebuilt(files, path, second_run) {
                 return Some(path);
             }
+            // Only the user knows whether what each recovery drops is an index or data.
+            pass.undecided.insert(path.to_owned());
         } else if is_suspect
             || left.is_text() && !left.is_fully_examined() && !left.starts_with(&found)
         {

@@ -130,9 +130,9 @@ impl Finished {
         if self.exit == Exit::Error { self.text() } else { self.stdout }
     }
 
-    /// Those of `--format json`.
-    pub(crate) fn json_lines(&self) -> Vec<Value> {
-        self.stdout.lines().map(|line| serde_json::from_str(line).unwrap_or_default()).collect()
+    /// The first line of `--format json`, or null.
+    pub(crate) fn first_json(&self) -> Value {
+        serde_json::from_str(self.stdout.lines().next().unwrap_or_default()).unwrap_or_default()
     }
 }
 

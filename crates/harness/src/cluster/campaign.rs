@@ -166,7 +166,7 @@ impl Campaign<'_> {
         let finished = self.quorate.run(words.chain(repro.iter().map(String::as_str)))?;
         match finished.exit {
             Exit::Error => Err(finished.text()),
-            _ => Ok(finished.json_lines().into_iter().next().unwrap_or_default()),
+            _ => Ok(finished.first_json()),
         }
     }
 }

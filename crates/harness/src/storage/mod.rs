@@ -5,6 +5,7 @@
 
 mod case;
 mod engine;
+mod fault_failure;
 mod kills;
 pub mod models;
 mod progress;

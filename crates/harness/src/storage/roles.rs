@@ -13,6 +13,7 @@ use super::progress::{Event, Expectation, Progress};
 use super::writer::{Stop, WRONG_STATE, Writer, difference, short};
 use crate::error::{Error, Result};
 use crate::model::Model;
+use crate::role;
 
 pub(super) const WRITE_ROLE: &str = "write";
 pub(super) const CHECK_ROLE: &str = "check";
@@ -36,6 +37,9 @@ const SIGABRT: i32 = 6;
 
 /// That of the engine under the faults.
 static PROGRESS: Mutex<Progress> = Mutex::new(Progress { events: Vec::new(), violation: None });
+
+/// What the engine was last asked to do. A panic itself would not tell.
+static STEP: Mutex<String> = Mutex::new(String::new());
 
 pub(super) struct Trial<'a, M: Model, E> {
     pub(super) open: &'a dyn Fn(&Path) -> Result<E>,
@@ -63,6 +67,8 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
 
     pub(super) fn write(&self) -> Result {
         report_panics();
+        explain_panics();
+        note_step("the engine is opened");
         let earlier = kills::progress_before_kill();
         let is_restarted = earlier.is_some();
         if !is_restarted {
@@ -81,7 +87,10 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
             open: &|| (self.open)(self.folder),
             progress: &PROGRESS,
             report: &|progress| print_line(&progress.to_string()),
-            announce: &|step| print_line(&format!("{STEP_PREFIX}{step}")),
+            announce: &|step| {
+                note_step(step);
+                print_line(&format!("{STEP_PREFIX}{step}"));
+            },
             expectation,
             first_error: None,
         };
@@ -94,6 +103,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
     }
 
     pub(super) fn check(&self) -> Result {
+        explain_panics();
         let output = env::var("QUORATE_OUTPUT")?;
         let progress = Progress::last_in(&output);
         if progress.is_none() && self.spares_creation {
@@ -120,6 +130,8 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
 
     /// There is no `progress` if the first `open` has not returned.
     fn recover(&self, progress: Option<&Progress>) -> Result {
+        let how_far = describe(&progress.cloned().unwrap_or_default());
+        note_step(&format!("{how_far}; it is opened again, and read"));
         let opened = match progress.is_some_and(Progress::is_created) {
             true => self.open_again("unexplained:does-not-open", "does not open again"),
             false => self.open_again(
@@ -134,7 +146,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
             opened => opened?,
         };
         let progress = progress.cloned().unwrap_or_default();
-        let when = format!("{}; opened again", describe(&progress));
+        let when = format!("{how_far}; opened again");
         let state = read_allowed(&mut engine, &self.expectation(&progress), &when)?;
         if self.interrupts_recovery {
             return Ok(());
@@ -148,6 +160,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         let later = Case(later.cloned().collect()).steps_from(state.clone());
         let later = Vec::from_iter(later.into_iter().map(|step| step.operation));
         let when = format!("the engine has recovered, and then got {}", short(&later));
+        note_step(&when);
         let progress = Mutex::default();
         let mut writer = Writer {
             open: &|| (self.open)(self.folder),
@@ -208,6 +221,19 @@ fn print_line(line: &str) {
     static OUTPUT: LazyLock<Option<File>> =
         LazyLock::new(|| OpenOptions::new().append(true).open("/dev/fd/3").ok());
     let _ = OUTPUT.as_ref().map(|mut output| output.write_all(format!("{line}\n").as_bytes()));
+}
+
+fn note_step(step: &str) {
+    step.clone_into(&mut STEP.lock().unwrap_or_else(PoisonError::into_inner));
+}
+
+fn explain_panics() {
+    let print = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        let step = STEP.lock().unwrap_or_else(PoisonError::into_inner);
+        role::log(&named("unexplained:panic", &format!("before that panic: {step}")).message);
+    }));
 }
 
 /// An engine may panic after an error of the disk. But an assertion says that something is impossible.

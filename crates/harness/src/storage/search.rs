@@ -2,15 +2,15 @@
 //! fails.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
-
 use super::case::Case;
-use super::roles::{CHECK_CREATED_ROLE, CHECK_ROLE, PROGRESS_WORDS, WRITE_ROLE, is_empty};
+use super::fault_failure::FaultFailure;
+use super::roles::{CHECK_CREATED_ROLE, CHECK_ROLE, WRITE_ROLE, is_empty};
 use super::settings::{Settings, StorageFault};
 use super::shrink::shrink;
 use super::undisturbed::{self, Undisturbed};
@@ -27,6 +27,8 @@ const SIMULATED_FOLDER: &str = "quorate-data";
 const UNDISTURBED_HEADLINE: &str = "failure: even without a fault,";
 /// A sweep of a large engine takes many seconds, and somebody waits for the report.
 const MAX_SHRINK_TIME: Duration = Duration::from_secs(60);
+/// A shrunk case gets so long with each of the faults that it does not need.
+const MAX_OTHER_FAULT_TIME: Duration = Duration::from_secs(10);
 /// Without faults a case takes about a hundredth of the time. So for each case of a test so many come
 /// first, within this time.
 const UNDISTURBED_PER_CASE: u64 = 25;
@@ -55,13 +57,7 @@ enum Failure {
     Undisturbed(String),
     /// It needs none to hang either. Each attempt to shrink that would wait for long.
     Hang(String),
-    Fault {
-        fault: StorageFault,
-        /// The number of operations that had begun, as far as the check tells.
-        begun: usize,
-        /// The words for each further failure of the same sweep.
-        others: Vec<String>,
-    },
+    Fault(FaultFailure),
 }
 
 pub(super) fn run<M: Model>(
@@ -203,36 +199,53 @@ impl<M: Model> Search<'_, M> {
     /// Shrinks and saves a case, and returns the test's report.
     fn investigate(&self, seed: u64, found: Case, mut failure: Failure) -> Result<String, String> {
         let length = found.0.len();
-        let (faults, begun_operations, others) = match &failure {
-            Failure::Fault { fault, begun, others } => {
-                (vec![*fault], Some(*begun), others.concat())
-            }
+        let (faults, begun_operations, words) = match &failure {
+            Failure::Fault(it) => (vec![it.fault], Some(it.last_operation()), it.summary()),
             Failure::Undisturbed(_) | Failure::Hang(_) => (Vec::new(), None, String::new()),
         };
-        self.files.tell(&format!("the case of seed {seed} fails; shrinking its operations"));
+        // The test may be stopped before its report.
+        let news = format!("the case of seed {seed} fails; shrinking its operations\n{words}");
+        self.files.tell(news.trim_end());
         let begun = Instant::now();
         let mut longest = Duration::ZERO;
         let case = shrink::<M>(found, begun_operations, &mut |case| {
             // The report takes one more sweep.
-            let has_time = begun.elapsed() + longest * 2 < MAX_SHRINK_TIME;
+            let left = MAX_SHRINK_TIME.saturating_sub(begun.elapsed() + longest);
             let attempt = Instant::now();
-            let goes_on = has_time && !matches!(failure, Failure::Hang(_));
-            let outcome = goes_on.then(|| self.try_case(case, &faults));
+            let goes_on = left > longest && !matches!(failure, Failure::Hang(_));
+            let outcome = goes_on.then(|| self.try_case_for(case, &faults, Some(left)));
             longest = longest.max(attempt.elapsed());
             let Some(Ok(Outcome::Failed(again))) = outcome else { return false };
             failure = again;
             true
         });
         let saved = self.files.save_failure("txt", &saved_text::<M>(&case));
-        let others = match others.is_empty() {
-            true => others,
-            false => format!("Before it was shrunk, the case had other failures too:\n{others}\n"),
-        };
+        let others = self.other_failures(&case, &failure);
         Ok(format!(
-            "{}\nThe operations, shrunk from the {length} of QUORATE_SEED={seed}:\n{}\n{others}{saved}",
+            "{}\nThe operations, shrunk from the {length} of QUORATE_SEED={seed}:\n{}\n{saved}{others}",
             self.report(&case, &failure)?,
             case.listing::<M>(),
         ))
+    }
+
+    /// What the other faults do to a case. A failure that its user can live with must not hide those.
+    fn other_failures(&self, case: &Case, failure: &Failure) -> String {
+        let Failure::Fault(first) = failure else { return String::new() };
+        let mut names = BTreeSet::from([first.name.clone()]);
+        let mut text = String::new();
+        for &fault in self.settings.faults.iter().filter(|it| **it != first.fault) {
+            if let Ok(Outcome::Failed(Failure::Fault(other))) =
+                self.try_case_for(case, &[fault], Some(MAX_OTHER_FAULT_TIME))
+                && names.insert(other.name.clone())
+            {
+                text += &other.summary();
+            }
+        }
+        if text.is_empty() {
+            text
+        } else {
+            format!("\n\nThis case fails in other ways too:\n{text}")
+        }
     }
 
     fn report(&self, case: &Case, failure: &Failure) -> Result<String, String> {
@@ -241,30 +254,38 @@ impl<M: Model> Search<'_, M> {
                 format!("{UNDISTURBED_HEADLINE}\n{output}")
             }
             // This also leaves the files that the report names.
-            Failure::Fault { fault, .. } => self.sweep_for_report(case, &[*fault])?,
+            Failure::Fault(it) => self.sweep_for_report(case, &[it.fault])?,
         })
     }
 
     fn try_case(&self, case: &Case, faults: &[StorageFault]) -> Result<Outcome, String> {
+        self.try_case_for(case, faults, None)
+    }
+
+    /// A sweep that runs out of `time` is undecided.
+    fn try_case_for(
+        &self,
+        case: &Case,
+        faults: &[StorageFault],
+        time: Option<Duration>,
+    ) -> Result<Outcome, String> {
         // To `quorate crash`, a command that fails without a fault is an error of usage.
         if let Some(failure) = self.fail_undisturbed(case)? {
             return Ok(Outcome::Failed(failure));
         } else if faults.is_empty() {
             return Ok(Outcome::Undecided);
         }
-        let finished = self.sweep(case, faults, "json")?;
-        let lines = finished.json_lines();
-        let mut reports = lines.iter().map(|line| &line["report"]).filter(|it| it.is_object());
-        let first = reports.next().unwrap_or(&Value::Null);
+        let limit = time.map(|it| format!("--for={}ms", it.as_millis().max(1)));
+        let flags = Vec::from_iter(limit.as_deref().into_iter().chain(["--format=json"]));
+        let finished = self.sweep(case, faults, &flags)?;
+        let first = finished.first_json();
         match (finished.exit, faults.iter().find(|fault| first["fault"] == fault.name())) {
             (Exit::Passed, _) => {
                 Record::read(self.files, &self.files.path("out")).map(Outcome::Passed)
             }
             (Exit::Undecided, _) => Ok(Outcome::Undecided),
             (Exit::Failed, Some(fault)) => {
-                let begun = last_operation_in(&words_of_check(first));
-                let others = reports.map(summary_of).collect();
-                Ok(Outcome::Failed(Failure::Fault { fault: *fault, begun, others }))
+                Ok(Outcome::Failed(Failure::Fault(FaultFailure::of(*fault, &first["report"]))))
             }
             _ => Err(format!("{}\nThe operations:\n{}", finished.text(), case.listing::<M>())),
         }
@@ -276,7 +297,7 @@ impl<M: Model> Search<'_, M> {
             Undisturbed::Passed => return Ok(None),
             Undisturbed::Failed(printed) => printed,
             Undisturbed::Overdue => {
-                let simulated = self.sweep(case, &[StorageFault::Kill], "text")?;
+                let simulated = self.sweep(case, &[StorageFault::Kill], &[])?;
                 let hangs = simulated.exit == Exit::Error;
                 return Ok(
                     hangs.then(|| Failure::Hang(format!("the engine hangs\n{}", simulated.text())))
@@ -295,14 +316,14 @@ impl<M: Model> Search<'_, M> {
     }
 
     fn sweep_for_report(&self, case: &Case, faults: &[StorageFault]) -> Result<String, String> {
-        Ok(self.sweep(case, faults, "text")?.report())
+        Ok(self.sweep(case, faults, &[])?.report())
     }
 
     fn sweep(
         &self,
         case: &Case,
         faults: &[StorageFault],
-        format: &str,
+        further_flags: &[&str],
     ) -> Result<Finished, String> {
         if self.files.root.join(SIMULATED_FOLDER).exists() {
             return Err(format!("the engine needs {SIMULATED_FOLDER} for its files; remove it"));
@@ -319,34 +340,12 @@ impl<M: Model> Search<'_, M> {
         let faults = Vec::from_iter(faults.iter().map(|fault| fault.name())).join(",");
         let flags = [self.settings.flags(), self.options.flags()].concat();
         let mut words = vec!["crash", "--faults", &faults, "--check", &check, "--out", &out];
-        words.extend(flags.iter().map(String::as_str));
+        words.extend(flags.iter().map(String::as_str).chain(further_flags.iter().copied()));
         // The writer prints nothing until the engine is open.
         words.extend((!self.sweeps_creation.get()).then_some("--after-output"));
-        words.extend(["--format", format, "--", &script, WRITE_ROLE, SIMULATED_FOLDER, &case]);
+        words.extend(["--", &script, WRITE_ROLE, SIMULATED_FOLDER, &case]);
         self.quorate.run(words)
     }
-}
-
-/// The last lines that the check of a report has printed.
-fn words_of_check(report: &Value) -> Vec<&str> {
-    report["check"]["output"].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
-}
-
-/// The name and the headline of a failure, and what its check has said.
-fn summary_of(report: &Value) -> String {
-    let [name, headline] =
-        ["known_failure", "headline"].map(|it| report[it].as_str().unwrap_or_default());
-    let said = words_of_check(report).into_iter().map(|line| format!("    | {line}\n"));
-    format!("  {name}: {headline}\n{}", String::from_iter(said))
-}
-
-/// The highest number of an operation in what a check says of the engine's progress. Without any, the
-/// fault has come before the first.
-fn last_operation_in(lines: &[&str]) -> usize {
-    let progress =
-        lines.iter().find_map(|line| line.split_once(PROGRESS_WORDS)?.1.split(';').next());
-    let number = |rest: &str| rest.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
-    progress.unwrap_or_default().split("operation ").skip(1).filter_map(number).max().unwrap_or(1)
 }
 
 fn sorted_letters(text: &str) -> Vec<char> {

@@ -94,6 +94,7 @@ mod samples {
             if has("deadlock") && !bytes.is_empty() {
                 wait_for_ever();
             }
+            assert!(!has("fragile") || bytes.len() % 2 == 0, "half a record");
             let records = bytes.chunks_exact(2).take_while(|record| record[0] == !record[1]);
             let mut entries = Vec::from_iter(records.map(|record| record[0]));
             sometimes!(bytes.len() > 2 * entries.len(), "a record is torn");
@@ -372,11 +373,21 @@ fn each_kind_of_flaw_fails_with_its_reason() {
         ("miscounts", "even without a fault"),
         ("keeps_tail", "the engine has recovered, and then got"),
         ("goes_on", "with an error for 1"),
+        ("fragile", "before that panic: the engine has acknowledged"),
     ] {
         let mut package = require!(Package::new());
         package.rebuild_with(flaw);
         package.test("synced_log").assert_fails_with(&[reason]);
     }
+}
+
+#[test]
+fn the_failure_by_one_fault_does_not_hide_that_by_another() {
+    let mut package = require!(Package::new());
+    package.rebuild_with("syncs_when_new");
+    package.rebuild_with("reads_nothing");
+    let parts = ["fails in other ways too", "a power loss", "an I/O error"];
+    package.test("synced_log").assert_fails_with(&parts);
 }
 
 #[test]

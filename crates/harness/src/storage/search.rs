@@ -297,7 +297,8 @@ impl<M: Model> Search<'_, M> {
             Undisturbed::Passed => return Ok(None),
             Undisturbed::Failed(printed) => printed,
             Undisturbed::Overdue => {
-                let simulated = self.sweep(case, &[StorageFault::Kill], &[])?;
+                // Only its run without a fault is wanted.
+                let simulated = self.sweep(case, &[StorageFault::Kill], &["--runs=1"])?;
                 let hangs = simulated.exit == Exit::Error;
                 return Ok(
                     hangs.then(|| Failure::Hang(format!("the engine hangs\n{}", simulated.text())))

@@ -190,6 +190,12 @@ fn a_mode_a_link_or_a_folder_that_a_kill_takes_for_good_is_a_failure() {
             "[ $(readlink now) = data ] || exit 0; ln -sfn half now; ln -sfn whole now".to_owned(),
             Some("wrong-link"),
         ),
+        (
+            "v=$(readlink now); [ $v != half ] || exit 0; ln -sfn half now; ln -sfn ${v}1 now"
+                .to_owned(),
+            Some("wrong-link"),
+        ),
+        ("ln -sfn half now; ln -sfn $(date +%s) now".to_owned(), None),
         ("[ -d .spool ] || exit 0; rmdir .spool; mkdir .spool".to_owned(), Some("lost-folder")),
         ("rmdir .spool; mkdir -p .spool".to_owned(), None),
         ("[ -e .key ] || { : > .key; chmod 600 .key; }".to_owned(), Some("wrong-mode")),
@@ -201,6 +207,9 @@ fn a_mode_a_link_or_a_folder_that_a_kill_takes_for_good_is_a_failure() {
         let found = results(&folder, &["--faults", "kill"], name.is_some().into());
         let first = found.failures.first().and_then(|it| it["report"]["known_failure"].as_str());
         assert_eq!(first, name, "{script}");
+        if name.is_some_and(|it| it.starts_with("wrong-")) {
+            assert!(found.failures[0]["message"].as_str().unwrap().contains(" instead of "));
+        }
     }
 }
 

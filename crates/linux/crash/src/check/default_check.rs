@@ -249,8 +249,12 @@ impl Suspects {
         if !is_error(self.fault)
             && let Some((lost, path)) = second_run::lost_metadata(files, second_run)
         {
-            let kind = FindingKind::LostMetadata(lost);
-            return Some(Finding::new(kind, vec![files.harmed(path)], Some(&second_run.ending)));
+            let finding = Finding::new(
+                FindingKind::LostMetadata,
+                vec![files.harmed(path)],
+                Some(&second_run.ending),
+            );
+            return Some(Finding { metadata: Some(lost), ..finding });
         }
         let mut unknown = self.unknown.iter();
         let path = unknown.find(|path| second_run::trusts_fragment(files, path, second_run))?;

@@ -90,6 +90,8 @@ pub(crate) struct Finding {
     pub(crate) ending: Option<Ending>,
     /// What is wrong with the reader's output.
     pub(crate) lines: Vec<WrongLine>,
+    /// What the file of a [`FindingKind::LostMetadata`] has lost.
+    pub(crate) metadata: Option<Metadata>,
 }
 
 impl Finding {
@@ -98,7 +100,7 @@ impl Finding {
         files: Vec<HarmedFile>,
         ending: Option<&Ending>,
     ) -> Finding {
-        Finding { kind, files, ending: ending.cloned(), lines: Vec::new() }
+        Finding { kind, files, ending: ending.cloned(), lines: Vec::new(), metadata: None }
     }
 }
 
@@ -111,7 +113,7 @@ pub(crate) enum FindingKind {
     /// The fault has left a file's data whole, and the second run has destroyed them.
     LostInSecondRun,
     /// A kill has come between two steps, and a second run does not make up for the later one.
-    LostMetadata(Metadata),
+    LostMetadata,
     /// The second run fails, as the command never does without a fault.
     NoLongerWorks,
     ReaderFails,
@@ -122,22 +124,34 @@ pub(crate) enum FindingKind {
 }
 
 /// What a path can lose besides its contents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Metadata {
-    Mode,
+    Mode { found: u32, expected: u32 },
+    Target { found: PathBuf, expected: PathBuf },
     Link,
-    /// That of a link.
-    Target,
     Folder,
 }
 
 impl Metadata {
-    pub(crate) fn name_of_failure(self) -> &'static str {
+    pub(crate) fn name_of_failure(&self) -> &'static str {
         match self {
-            Metadata::Mode => "wrong-mode",
+            Metadata::Mode { .. } => "wrong-mode",
+            Metadata::Target { .. } => "wrong-link",
             Metadata::Link => "lost-link",
-            Metadata::Target => "wrong-link",
             Metadata::Folder => "lost-folder",
+        }
+    }
+
+    /// The words that follow the path.
+    pub(crate) fn condition(&self) -> String {
+        match self {
+            Metadata::Mode { found, expected } => {
+                format!("with the mode {found:o} instead of {expected:o}")
+            }
+            Metadata::Target { found, expected } => {
+                format!("pointing to {} instead of {}", found.display(), expected.display())
+            }
+            Metadata::Link | Metadata::Folder => "missing".to_owned(),
         }
     }
 }

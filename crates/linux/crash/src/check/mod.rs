@@ -52,7 +52,7 @@ pub(crate) use self::conventions::is_named_like_lock;
 use self::default_check::DefaultCheck;
 pub(crate) use self::default_check::RepeatFinder;
 pub(crate) use self::finding::{
-    CheckStep, Ending, Finding, FindingKind, HarmedFile, Metadata, Pass, SecondRun, Undone,
+    CheckStep, Ending, Finding, FindingKind, HarmedFile, Pass, SecondRun, Undone,
 };
 use self::reader_check::ReaderCheck;
 pub(crate) use self::reading::Reading;

@@ -67,8 +67,11 @@ pub(super) fn lost_metadata<'a>(
     files.found.files.paths().filter(|path| !reference.is_incidental(path)).find_map(|path| {
         let (before, after) = (expected.original(path), expected.get(path)?);
         let harm = |run: &Observation| lost_between(before.as_ref(), &after, run.files.get(path));
-        let lost = harm(files.found).filter(|lost| harm(second_run) == Some(*lost))?;
-        reference.twice().is_some_and(|run| harm(&run.end).is_none()).then_some((lost, path))
+        let lost = harm(files.found)?;
+        let has_same_harm = |run: &Observation| harm(run).as_ref() == Some(&lost);
+        let is_lost = has_same_harm(second_run)
+            && reference.twice().is_some_and(|run| !has_same_harm(&run.end));
+        is_lost.then_some((lost, path))
     })
 }
 
@@ -88,12 +91,13 @@ fn lost_between(
     if left == *after || before == Some(&left) {
         return None;
     }
-    if let (FileKind::Link(_), FileKind::Link(_)) = (&left.kind, &after.kind) {
-        return Some(Metadata::Target);
+    if let (FileKind::Link(found), FileKind::Link(expected)) = (&left.kind, &after.kind) {
+        return Some(Metadata::Target { found: found.clone(), expected: expected.clone() });
     }
     // A new file that is unfinished is judged by its contents.
     let has_no_sound_mode = before.map_or(left.kind == after.kind, |it| it.mode != left.mode);
-    (has_no_sound_mode && left.mode != after.mode).then_some(Metadata::Mode)
+    let mode = Metadata::Mode { found: left.mode, expected: after.mode };
+    (has_no_sound_mode && left.mode != after.mode).then_some(mode)
 }
 
 /// The files that a fault has left old beside new ones, unless the second run has made them all as

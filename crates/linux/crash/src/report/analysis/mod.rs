@@ -21,7 +21,7 @@ use super::contents::Contents;
 use super::facts::{FailureReport, FileStates, LaterCommand};
 use super::mistake::Mistake;
 use super::text::{in_one_line, short_path};
-use crate::check::{Ending, Finding, FindingKind, HarmedFile, Metadata, Undone};
+use crate::check::{Ending, Finding, FindingKind, HarmedFile, Undone};
 use crate::findings::{FailedRun, SweepFindings};
 use crate::grid::Variant;
 use crate::wrong_line::WrongLine;
@@ -130,7 +130,7 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
             diagnosis =
                 error.map(|operation| Diagnosis { mistake: Mistake::IgnoredError, operation });
         }
-        FindingKind::LostMetadata(_) => diagnosis = None,
+        FindingKind::LostMetadata => diagnosis = None,
         FindingKind::WorkNotDone(_) | FindingKind::DataLost | FindingKind::LostInSecondRun => {}
     }
     vec![Suspect { files: finding.files.clone(), diagnosis }]
@@ -138,7 +138,7 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
 
 /// A check may name its failure. That name stands in for the diagnosis if the operations show none.
 fn name_of_failure(finding: &Finding, culprit: Option<&Suspect<'_>>) -> String {
-    if let FindingKind::LostMetadata(lost) = finding.kind {
+    if let Some(lost) = &finding.metadata {
         return lost.name_of_failure().to_owned();
     }
     match (name_given_by(finding), name_of(culprit)) {
@@ -192,7 +192,7 @@ fn headline(finding: &Finding, files: &[HarmedFile], evidence: &Evidence<'_>) ->
     };
     let when = if evidence.of_recovery().is_empty() { "" } else { " in the recovery" };
     let consequence = match kind {
-        FindingKind::DataLost | FindingKind::LostInSecondRun | FindingKind::LostMetadata(_) => None,
+        FindingKind::DataLost | FindingKind::LostInSecondRun | FindingKind::LostMetadata => None,
         FindingKind::NoLongerWorks => Some("the command no longer works"),
         FindingKind::ReaderFails => Some("the reader fails"),
         FindingKind::ReaderLacksData => Some("the reader misses data"),
@@ -203,7 +203,10 @@ fn headline(finding: &Finding, files: &[HarmedFile], evidence: &Evidence<'_>) ->
     let paths = Vec::from_iter(files.iter().map(|it| short_path(&evidence.shown(&it.path))));
     let harm = match files {
         [] => return format!("{} after {fault}{when}", consequence.unwrap_or("data is lost")),
-        [file] => format!("{} {}", paths[0], condition_of(kind, file)),
+        [file] => match &finding.metadata {
+            Some(lost) => format!("{} {}", paths[0], in_one_line(&lost.condition())),
+            None => format!("{} {}", paths[0], condition_of(kind, file)),
+        },
         // The first is meant to be gone or empty, so its condition is not the harm.
         _ => format!("the data in neither {}", paths.join(" nor ")),
     };
@@ -220,8 +223,6 @@ fn condition_of(kind: FindingKind, file: &HarmedFile) -> &'static str {
         FindingKind::WorkNotDone(Undone::Removal) => "behind",
         FindingKind::WorkNotDone(Undone::Link) => "unchanged",
         FindingKind::WorkNotDone(Undone::Mode) => "with its old mode",
-        FindingKind::LostMetadata(Metadata::Mode) => "with another mode",
-        FindingKind::LostMetadata(Metadata::Target) => "with another target",
         _ => condition_of_contents(file),
     }
 }

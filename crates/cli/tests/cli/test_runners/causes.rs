@@ -81,11 +81,14 @@ fn the_order_of_hash_tables_is_told_from_random_numbers() {
     let rust = "#[test] fn first() {
         assert_eq!(std::collections::HashSet::from([1, 2]).into_iter().next(), Some(1));
     }";
+    // The start ends a few calls before the first sleep.
+    let dice = "import os, random, time\nfor _ in range(500): os.stat('.')\ntime.sleep(0.01)\n\
+        assert random.random() > 0.4";
     let files = [
         ("Cargo.toml", MANIFEST),
         ("lib.rs", rust),
         ("order.py", "assert list({'a', 'b'}) == ['a', 'b']"),
-        ("dice.py", "import random, time\ntime.sleep(0.01)\nassert random.random() > 0.4"),
+        ("dice.py", dice),
     ];
     let folder = require!(project(&["cargo", "/usr/bin/python3"], &files));
     for (command, words) in [

@@ -303,10 +303,9 @@ def test_client(): return 1";
     folder.write("test_a.py", &format!("{header}{}", users.replace('1', "2")));
     edit(&folder, "test_b.py", "(1)", "(2)");
     let tests = ["a.py::test_get", "a.py::test_made", "a.py::test_shop", "b.py::test_sizes"];
-    assert_eq!(
-        chosen(&folder, "--changed base -- pytest"),
-        json!(tests.map(|it| format!("test_{it}")))
-    );
+    // One run may have only one of them, which leaves a campaign undecided.
+    let summary = summary(&folder, "--from 1 --runs 8 --changed base -- pytest", 0);
+    assert_eq!(summary["chosen"], json!(tests.map(|it| format!("test_{it}"))));
 }
 
 #[test]

@@ -39,9 +39,9 @@ pub use quorate_history_events::{
 };
 pub use reader::Reader;
 pub use reader::event_counts::{EventCount, Reason};
-#[doc(hidden)]
-pub use reader::in_both_ways;
 pub use reader::outcomes::Outcomes;
 pub use reader::unchecked_input::Remarks;
+#[doc(hidden)]
+pub use reader::{from_json, in_both_ways};
 pub use recorder::Recorder;
 pub use writer::{write_event, write_header};

@@ -68,17 +68,23 @@ pub(crate) fn shows_state(given: &OpResult, op: &Op) -> bool {
 pub(crate) fn may_be_misread(event: &Event, validator: &Validator) -> bool {
     let EventKind::Operation { client, id, step } = &event.kind else { return false };
     match step {
-        Step::Ok(OpResult::Kv(KvResult::Txn { responses: Some(responses) })) => {
-            responses.iter().any(|answer| matches!(answer, KvResult::Get { value: None }))
+        Step::Ok(answer) => {
+            validator.open(*client, *id).is_some_and(|op| has_unobserved_part(answer, op))
         }
-        Step::Ok(OpResult::Etcd(answer)) => match validator.open(*client, *id) {
-            Some(Op::Etcd(op)) => has_gap(&answer.response, op),
-            _ => false,
-        },
         Step::Watch(response) => response
             .events
             .iter()
             .any(|it| is_bare(&it.kv) || it.prev_kv.iter().flatten().any(is_bare)),
+        _ => false,
+    }
+}
+
+pub(crate) fn has_unobserved_part(answer: &OpResult, op: &Op) -> bool {
+    match (answer, op) {
+        (OpResult::Kv(KvResult::Txn { responses: Some(responses) }), _) => {
+            responses.iter().any(|answer| matches!(answer, KvResult::Get { value: None }))
+        }
+        (OpResult::Etcd(answer), Op::Etcd(op)) => has_gap(&answer.response, op),
         _ => false,
     }
 }
@@ -118,18 +124,22 @@ const HEADER: [&str; 3] = ["revision", "member", "term"];
 
 /// Describes a misspelt field of a result, or a part of it that has only unexpected fields.
 pub(crate) fn find(result: &str, op: &Op) -> Option<String> {
-    let found: Json = serde_json::from_str(result).ok()?;
+    find_in_result(&serde_json::from_str(result).ok()?, op)
+}
+
+/// Like [`find`], for a result that is parsed already.
+pub(crate) fn find_in_result(found: &Json, op: &Op) -> Option<String> {
     match op {
-        Op::Etcd(op) => find_in_etcd(&found, op),
+        Op::Etcd(op) => find_in_etcd(found, op),
         Op::Kv(KvOp::Txn { ops }) => {
             let parts = found.get("responses").and_then(Json::as_array).into_iter().flatten();
             let mut parts = parts.zip(ops);
             let of_part = |(found, op): (&Json, &KvOp)| {
                 find_in(found, fields_of(&Op::Kv(op.clone())), &HEADER)
             };
-            find_in(&found, fields_of(op), &HEADER).or_else(|| parts.find_map(of_part))
+            find_in(found, fields_of(op), &HEADER).or_else(|| parts.find_map(of_part))
         }
-        op => find_in(&found, fields_of(op), &HEADER),
+        op => find_in(found, fields_of(op), &HEADER),
     }
 }
 

@@ -4,6 +4,8 @@
 
 pub(crate) mod event_counts;
 mod fast_path;
+#[doc(hidden)]
+pub mod from_json;
 pub(crate) mod json_lines;
 mod misspelt_fields;
 pub(crate) mod outcomes;
@@ -123,6 +125,27 @@ impl History {
     /// The first error in the input, with its line.
     pub fn read(input: impl BufRead) -> Result<Self, ReadError> {
         Self::read_noting(input, &mut Remarks::default())
+    }
+
+    /// The history that [`History::read`] gives for a file with these lines.
+    ///
+    /// # Errors
+    /// The first event that makes the history ill formed, with its line.
+    #[doc(hidden)]
+    pub fn as_in_file(header: Header, events: Vec<Event>) -> Result<Self, ReadError> {
+        let line_of = |event: usize| event as u32 + 2;
+        let locations = (0..events.len()).map(|event| EventLocation {
+            line: line_of(event),
+            is_timed: true,
+            ..EventLocation::default()
+        });
+        let locations = locations.collect();
+        let history = Self::new(header, events).map_err(|(event, problem)| ReadError::Line {
+            line: line_of(event).into(),
+            column: None,
+            problem,
+        })?;
+        Ok(history.with_locations(locations))
     }
 
     /// Like [`History::read`], and fills `remarks`.
@@ -383,11 +406,15 @@ fn parse_op(line: &str, raw: &str, model: Model) -> Result<Op, LineError> {
     };
     op.map_err(|error| match error.problem {
         Problem::Json { message } => {
-            let operation = || Problem::Operation { model, message: message.clone() };
-            LineError { problem: unknown_field(&message).unwrap_or_else(operation), ..error }
+            LineError { problem: operation_problem(model, message), ..error }
         }
         problem => LineError { problem, ..error },
     })
+}
+
+/// `message` is serde's.
+fn operation_problem(model: Model, message: String) -> Problem {
+    unknown_field(&message).unwrap_or(Problem::Operation { model, message })
 }
 
 /// Recognizes serde's message for an unknown field, and finds the nearest expected name.

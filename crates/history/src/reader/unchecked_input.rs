@@ -245,7 +245,7 @@ fn names(line: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Whether any operation or result of any model has a field of this name.
-fn is_known(name: &str) -> bool {
+pub(super) fn is_known(name: &str) -> bool {
     matches!(
         name,
         "time"

@@ -12,7 +12,7 @@ use regex_lite::Regex;
 use serde_json::Value;
 
 use super::agenda::{Phase, ScheduledEvent};
-use super::history::HistoryLines;
+use super::history::ClientHistory;
 use super::jobs::Jobs;
 use super::pending_errors::PendingErrors;
 use super::rules::Rules;
@@ -37,7 +37,7 @@ pub struct Context<'a> {
     pub(super) agenda: &'a mut EventQueue<ScheduledEvent>,
     pub jobs: &'a mut Jobs,
     pub(super) versions: &'a mut Versions,
-    pub(crate) history: &'a mut HistoryLines,
+    pub(crate) history: &'a mut ClientHistory,
     pub checks: &'a mut Checks,
 }
 

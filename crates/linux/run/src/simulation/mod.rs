@@ -99,7 +99,7 @@ use self::context::Checks;
 pub use self::context::{Context, RunResult};
 pub(crate) use self::control::run_control;
 use self::dispatch::Dispatcher;
-use self::history::HistoryLines;
+use self::history::ClientHistory;
 pub(crate) use self::job_process::{end_job_process, run_in_job_process};
 pub use self::job_process::{serve_as_job, use_job_processes};
 pub use self::jobs::{Job, Jobs, Role};
@@ -150,7 +150,7 @@ struct State {
     agenda: EventQueue<ScheduledEvent>,
     jobs: Jobs,
     versions: Versions,
-    history: HistoryLines,
+    history: ClientHistory,
     checks: Checks,
     parts: Parts,
     phases: Phases,
@@ -175,7 +175,7 @@ impl<'a> Simulation<'a> {
             agenda: EventQueue::new(),
             jobs: Jobs::default(),
             versions: Versions::default(),
-            history: HistoryLines::new(plan),
+            history: ClientHistory::new(plan),
             checks: Checks::new(plan),
             parts: Parts::new(plan, clients),
             phases: Phases::new(lifecycle),

@@ -135,7 +135,8 @@ impl MessageNetwork {
                 Effect::Wake(time, timer) => self.schedule(cx, time, MaelstromEvent::Timer(timer)),
                 Effect::Record { client, id, event } => {
                     let node = self.in_trace(cx, Address::Client(client));
-                    cx.history.push(cx.kernel.now(), client.into(), id, event);
+                    let pushed = cx.history.push(cx.kernel.now(), client.into(), id, &event);
+                    pushed.expect("the history of Maelstrom's workloads takes every event");
                     cx.trace_step(node, Kind::Operation { id }, |_| {});
                 }
                 Effect::Ready(node) => report = Report::NodeAnswered(NodeId(node)),

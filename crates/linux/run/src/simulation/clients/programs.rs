@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::trace::{Entity, Kind, excerpt};
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
-use quorate_history::History;
+use quorate_history::{History, Problem};
 use quorate_linux::kernel::{ExitStatus, JobId};
 use serde_json::{Map, Value, json};
 
@@ -151,7 +151,10 @@ impl Programs {
         };
         let Some(operation) = operation else { return Ok(self.visit_next_node(cx, index)) };
         cx.kernel.write_input(job, format!("{operation}\n").as_bytes());
-        self.invoke(cx, index, 0, 0, event(json!({ "type": "invoke", "op": operation })));
+        self.invoke(cx, index, 0, 0, event("invoke", "op", operation)).map_err(|problem| {
+            let what = format!("the plan's operations do not fit its model: {problem}");
+            EarlyExit::cannot_run(what, "restore the repro file as quorate wrote it")
+        })?;
         self.wake_after(cx, index, plan.timeout);
         Ok(Report::Nothing)
     }
@@ -197,14 +200,15 @@ impl Programs {
         own_client: u64,
         own_id: u64,
         invocation: JsonEvent,
-    ) {
+    ) -> Result<(), Problem> {
         let nodes = cx.plan.nodes.len();
         let machines = (cx.plan.world.nodes.len() - nodes) as u64;
         let machine = (self.all[index].node.index() - nodes) as u64;
         let number = own_client.wrapping_mul(machines).wrapping_add(machine);
         let id = cx.history.new_id();
-        self.record(cx, index, number, id, invocation.clone());
+        self.record(cx, index, number, id, &invocation)?;
         self.all[index].open.insert(own_id, (number, id, invocation));
+        Ok(())
     }
 
     /// `number` and `id` are those of the client and of the operation in the history.
@@ -214,13 +218,14 @@ impl Programs {
         index: usize,
         number: u64,
         id: u64,
-        event: JsonEvent,
-    ) {
+        event: &JsonEvent,
+    ) -> Result<(), Problem> {
+        cx.history.push(cx.kernel.now(), number, id, event)?;
         if event.get("type").is_some_and(|it| it == "ok") {
             self.count_success(cx, index);
         }
-        cx.history.push(cx.kernel.now(), number, id, event);
         cx.trace_step(self.all[index].node, Kind::Operation { id }, |_| {});
+        Ok(())
     }
 
     fn count_success(&mut self, cx: &mut Context<'_>, index: usize) {
@@ -236,7 +241,8 @@ impl Programs {
         let client = &mut self.all[index];
         client.last_lines.push(why);
         for (number, id, _) in std::mem::take(&mut client.open).into_values() {
-            self.record(cx, index, number, id, event(json!({ "type": "info", "error": why })));
+            let recorded = self.record(cx, index, number, id, &event("info", "error", why.into()));
+            recorded.expect("any text can end an operation");
         }
     }
 
@@ -250,11 +256,11 @@ impl Programs {
         let (number, id, invocation) =
             client.open.remove(&0).ok_or("it had no operation to answer")?;
         let operation = &invocation["op"];
-        let kind = answer.get("type").and_then(Value::as_str);
-        let is_ok = kind == Some("ok");
-        if !matches!(kind, Some("ok" | "fail" | "info")) {
+        let given = answer.remove("type").unwrap_or_default();
+        let Some(kind @ ("ok" | "fail" | "info")) = given.as_str() else {
             return Err("its \"type\" is not \"ok\", \"fail\" or \"info\"".to_owned());
-        }
+        };
+        let is_ok = kind == "ok";
         let (field, empty) = if is_ok { ("result", json!({})) } else { ("error", json!("")) };
         let content = answer.remove(field).filter(|content| !content.is_null()).unwrap_or(empty);
         if is_ok {
@@ -264,14 +270,13 @@ impl Programs {
             Some(error) => client.last_lines.push(error),
             None => self.workload.observe(index, operation, &content),
         }
-        let answer = event(json!({ "type": answer["type"], field: content }));
-        let checked = cx.history.check_answer(invocation.clone(), answer.clone());
-        checked.map_err(|problem| format!("that does not answer {operation}: {problem}"))?;
+        let recorded = self.record(cx, index, number, id, &event(kind, field, content));
+        recorded.map_err(|problem| format!("that does not answer {operation}: {problem}"))?;
+        let client = &mut self.all[index];
         client.final_round.iter_mut().for_each(|answered| *answered += u32::from(is_ok));
         client.misses = client.misses.map(|it| if is_ok && it < MAX_MISSES { 0 } else { it + 1 });
         let think = if client.final_round.is_some() { Nanos::ZERO } else { self.think };
         let pause = client.chance.between(Nanos::ZERO, think);
-        self.record(cx, index, number, id, answer);
         self.wake_after(cx, index, if is_ok { pause } else { pause + BACK_OFF });
         Ok(())
     }
@@ -286,8 +291,8 @@ impl Programs {
             event.get(name).and_then(Value::as_u64).ok_or(format!("it has no number \"{name}\""))
         };
         let client = &mut self.all[index];
-        match event.get("type").and_then(Value::as_str) {
-            Some("note") => {}
+        let recorded = match event.get("type").and_then(Value::as_str) {
+            Some("note") => Ok(()),
             Some("invoke") => self.invoke(cx, index, number("client")?, number("id")?, event),
             kind => {
                 let own_id = number("id")?;
@@ -303,10 +308,10 @@ impl Programs {
                 if let Some(error) = event.get("error").and_then(Value::as_str) {
                     client.last_lines.push(error);
                 }
-                self.record(cx, index, number, id, event);
+                self.record(cx, index, number, id, &event)
             }
-        }
-        Ok(())
+        };
+        recorded.map_err(|problem| problem.to_string())
     }
 }
 
@@ -480,11 +485,8 @@ impl Clients for Programs {
     }
 }
 
-fn event(value: Value) -> JsonEvent {
-    match value {
-        Value::Object(event) => event,
-        _ => JsonEvent::new(),
-    }
+fn event(kind: &str, field: &str, content: Value) -> JsonEvent {
+    JsonEvent::from_iter([("type".to_owned(), kind.into()), (field.to_owned(), content)])
 }
 
 /// Counts the colons of valid JSON that stand outside of texts.

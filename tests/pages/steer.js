@@ -3,9 +3,16 @@
 const assert = require("node:assert/strict");
 const { spawn, spawnSync } = require("node:child_process");
 const { once } = require("node:events");
+const fs = require("node:fs");
 const { isReady } = require("./browser.js");
 
 /** @typedef {import("playwright-core").Page} Page */
+
+const LONG_SCENARIO = `about = "Too long to show whole."
+cluster = { members = 3, clients = 5 }
+phases = { fault_time = "20s" }
+workload = { keys = 4, think = "1ms..30ms" }
+`;
 
 /**
  * Starts `quorate steer`, and stops it after `use`.
@@ -124,6 +131,26 @@ async function steer(program, folder, open) {
     await page.keyboard.press("End");
     assert.ok(await page.getByRole("button", { name: "crash", exact: true }).isDisabled(), "nothing follows a violation");
   });
+  fs.writeFileSync(`${folder}/long.toml`, LONG_SCENARIO);
+  await withServer(program, folder, ["long.toml", "--seed", "1"], async (url) => moveTheWindow(await open(url)));
+}
+
+/** @param {Page} page */
+async function moveTheWindow(page) {
+  await isReady(page);
+  const step = async () => Number((await page.textContent(".now time")).split("step ")[1]);
+  const slider = page.getByLabel("Step", { exact: true });
+  const frames = Number(await slider.getAttribute("max"));
+  await slider.fill(String(frames - 150));
+  const far = await step();
+  await page.waitForFunction((before) => Number(document.querySelector("input[type=range]").max) < before / 2, frames);
+  await page.waitForSelector("body[aria-busy=false]");
+  assert.ok(far > frames && Math.abs(await step() - far) < 10, "the picture stays where it is, beyond the first window");
+  await press(page, "put");
+  assert.match(await page.textContent(".done"), /put k0.*ok /);
+  const before = await step();
+  await page.keyboard.press("ArrowRight");
+  assert.equal(await step(), before + 1, "and has each step there");
 }
 
 /** @param {Page} page */

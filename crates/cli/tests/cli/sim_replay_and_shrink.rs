@@ -414,3 +414,22 @@ fn an_interrupt_ends_a_campaign_with_its_summary() {
     let run = Run::new(&command, child.wait_with_output().expect("it ends")).expect_code(3);
     assert!(run.stdout.ends_with(", until it was stopped\n"), "{run}");
 }
+
+#[test]
+fn a_long_run_keeps_its_whole_trace_and_its_page_shows_a_window_of_it() {
+    let scenario = "about = 'Long.'\n[cluster]\nmembers = 3\nclients = 5\n[phases]\n\
+                    fault_time = '10s'\n[workload]\nkeys = 4\nthink = '1ms..30ms'\n";
+    let workdir = Workdir::with("long.toml", scenario);
+    workdir.run("replay long.toml --seed 1 --out run").expect_code(0);
+    let step =
+        |line: &str| serde_json::from_str::<Value>(line).expect("it is JSON")["step"].as_u64();
+    let steps = Vec::from_iter(workdir.read("run/trace.jsonl").lines().filter_map(step));
+    assert!(steps.len() > 25_000 && steps.iter().copied().eq(0..steps.len() as u64));
+
+    workdir.run("view run --out first.html").expect_code(0);
+    workdir.run("view run --at 8s --out later.html").expect_code(0);
+    let [saved, first, later] =
+        ["run/index.html", "first.html", "later.html"].map(|page| workdir.read(page).len());
+    // Only a page from files has the lines of the history.
+    assert!(saved.abs_diff(first) < first / 20 && first != later, "{saved} {first} {later}");
+}

@@ -12,6 +12,7 @@
 //! | --- | --- |
 //! | [`trace`] | the typed events of a run, which are a crate of their own |
 //! | `explanation` | the search for the steps that led to a failure, their sentences, and the comparison with its twin |
+//! | `long_trace` | the packed events of a long run, and the window of them that is shown |
 //! | `describe_operations` | descriptions of operations and values |
 //! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `space_time_diagram` and `transaction_anomalies` |
 //! | `picture` | a Raft cluster at each step, on which a run of the store opens |
@@ -19,6 +20,8 @@
 
 mod describe_operations;
 mod explanation;
+#[doc(hidden)]
+pub mod long_trace;
 mod page_data;
 mod perfetto_and_mermaid;
 #[doc(hidden)]

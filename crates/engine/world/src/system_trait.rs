@@ -150,6 +150,18 @@ pub trait System: Sized {
     fn timer_name(&self, _node: NodeId, _timer: TimerId) -> Option<String> {
         None
     }
+
+    /// Whether the trace leaves out this step, which handles a message, a timer or a disk. Called
+    /// only while a trace is recorded.
+    #[doc(hidden)]
+    fn skips_in_trace(&mut self, _step: &Step) -> bool {
+        false
+    }
+
+    /// Offers the events that the world has recorded so far, before it adds another step. A system
+    /// with long traces may take them, and keep them in a smaller form.
+    #[doc(hidden)]
+    fn offer_events(&mut self, _events: &mut Vec<quorate_trace::TraceEvent>) {}
 }
 
 /// Why a process did not start.

@@ -33,12 +33,12 @@ impl subject::Schedule for Schedule {
             _ => None,
         };
         let is_measured = !matches!(purpose, RunFor::Shrinking { .. });
-        let options = purpose.options();
+        let tracing = run::Tracing::of(&purpose);
         let schedule = Arc::clone(self);
         run_watched(MAX_STEP_TIME, move || {
             let outcome = match until {
                 Some(until) => run::run_prefix(&schedule, until),
-                None => run::simulate(&schedule, options).map(|run| {
+                None => run::simulate_tracing(&schedule, &[], tracing).map(|run| {
                     let measured = is_measured.then(|| run::measurements::of(&run, &schedule));
                     let mut outcome = Outcome::from(run);
                     outcome.add_findings(measured.unwrap_or_default());

@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_engine::{NodeId, WorldTime};
+use quorate_page::long_trace::PackedEvents;
 
-use crate::run::{RunOptions, simulate_steered};
+use crate::run::{Tracing, simulate_tracing};
 use crate::schedule::{Intervention, PlannedChange, Schedule};
 
 /// The last request sent for each operation; earlier ones are logins and failed attempts.
@@ -22,10 +23,10 @@ pub(crate) struct SentRequests {
 
 impl SentRequests {
     pub(crate) fn of(schedule: &Schedule, interventions: &[Intervention]) -> SentRequests {
-        let options = RunOptions { trace: true };
-        let run = simulate_steered(&Arc::new(schedule.clone()), interventions, options);
+        let tracing = Tracing::Packed(PackedEvents::default());
+        let run = simulate_tracing(&Arc::new(schedule.clone()), interventions, tracing);
         let mut requests = SentRequests::default();
-        for event in run.map(|outcome| outcome.trace).unwrap_or_default() {
+        for event in run.iter().flat_map(|run| run.earlier_events.events_with(&run.trace)) {
             let Some(sent) = event.sent.last() else { continue };
             let (at, text) =
                 (WorldTime::from_nanos(event.time), sent.text.as_deref().unwrap_or(""));

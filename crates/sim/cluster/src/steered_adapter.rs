@@ -1,6 +1,8 @@
 //! Lets the engine replay, describe and shrink a [`Steered`] schedule.
 
+use std::collections::BTreeSet;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -12,22 +14,17 @@ use quorate_engine::campaign::{
 };
 use quorate_engine::trace::TraceEvent;
 use quorate_engine::{NodeId, ScheduledFault, Seed};
+use quorate_page::long_trace::Window;
 
 use crate::campaign_adapter::{describe, impossible};
 use crate::harm_search;
 use crate::nodes::NodeKind;
-use crate::run::{self, Steering};
+use crate::run::{self, Steering, Tracing};
 use crate::schedule::{Intervention, Schedule, Steered};
 
 impl subject::Schedule for Steered {
     fn run(self: &Arc<Self>, purpose: RunFor<'_, Self>) -> Result<Outcome, Error> {
-        let plan = Arc::new(self.plan.clone());
-        let interventions = self.interventions.clone();
-        let options = purpose.options();
-        run_watched(MAX_STEP_TIME, move || {
-            let run = run::simulate_steered(&plan, &interventions, options);
-            run.map(Outcome::from).map_err(impossible)
-        })
+        self.run_tracing(Tracing::of(&purpose))
     }
 }
 
@@ -119,6 +116,24 @@ impl Describe for Steered {
 }
 
 impl Steered {
+    /// Runs the schedule, and traces only what a window of these steps needs.
+    ///
+    /// # Errors
+    /// If the schedule is not possible.
+    #[doc(hidden)]
+    pub fn run_for_window(&self, steps: Range<u64>) -> Result<Outcome, Error> {
+        self.run_tracing(Tracing::Window { window: Window::of(steps), skipped: BTreeSet::new() })
+    }
+
+    fn run_tracing(&self, tracing: Tracing) -> Result<Outcome, Error> {
+        let plan = Arc::new(self.plan.clone());
+        let interventions = self.interventions.clone();
+        run_watched(MAX_STEP_TIME, move || {
+            let run = run::simulate_tracing(&plan, &interventions, tracing);
+            run.map(Outcome::from).map_err(impossible)
+        })
+    }
+
     fn describe_intervention(&self, intervention: &Intervention) -> String {
         format!("at {}: {}", intervention.at(), intervention.describe(&|it| self.node_name(it)))
     }

@@ -162,7 +162,7 @@ impl Story {
     fn save(&self, run: Steered) -> Option<PathBuf> {
         let folder = self.out.as_ref()?.join(format!("{}-{}", run.plan.scenario, run.plan.seed));
         let run = Arc::new(run);
-        let outcome = run.run(RunFor::Trace).expect("it has run before");
+        let outcome = run.run(RunFor::Folder).expect("it has run before");
         if let Err(error) = write_run(&folder, &*run, &outcome, &Program::default()) {
             panic!("cannot write below {}: {error}; name another folder", folder.display());
         }

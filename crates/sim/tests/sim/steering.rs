@@ -1,5 +1,6 @@
 //! Interventions leave the past of a run as it was, and a correct store survives them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_sim::engine::campaign::subject::{RunFor, Schedule as _, Store as _};
@@ -81,6 +82,32 @@ fn the_past_stays_as_it_was_and_a_correct_store_survives() {
             before = after;
         }
     }
+}
+
+#[test]
+fn a_run_that_traces_only_a_window_is_the_same_and_shows_the_same_there() {
+    let seed = Seed(quorate_testing::seed());
+    let scenario = Scenario::find("crash-loop").expect("it is shipped");
+    let schedule = Steered::from(generate(&scenario, seed));
+    let whole = traced(&schedule);
+    let window = whole.events / 3..whole.events / 2;
+    let part = schedule.run_for_window(window.clone()).expect("it is valid");
+    assert_eq!(part.trace_hash, whole.trace_hash, "{seed}");
+    let recorded = part.trace.iter().filter(|event| event.step.is_some()).count();
+    assert!((recorded as u64) < whole.events / 2, "{seed}");
+    let shown = |run: &Outcome| {
+        let (mut replicas, mut steps) = (BTreeMap::new(), Vec::new());
+        for event in &run.trace {
+            let changed = event.member.as_ref().and_then(|record| record.replica.clone());
+            replicas.extend(changed.map(|replica| (event.node, replica)));
+            if event.step.is_some_and(|step| window.contains(&step)) {
+                let replica = event.member.as_ref().map(|_| replicas[&event.node].clone());
+                steps.push((event.kind.clone(), event.sent.clone(), event.state.clone(), replica));
+            }
+        }
+        (steps, run.trace.iter().rev().find_map(|event| event.step))
+    };
+    assert!(shown(&part) == shown(&whole), "{seed}");
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod history_args;
 mod render_history;
 pub mod replay;
 pub mod shrink;
+mod trace_file;
 mod verify_certificate;
 mod view;
 

@@ -14,11 +14,12 @@ use quorate_engine::campaign::{Failure, FailureKind};
 use quorate_history::History;
 use quorate_judge::input::{name_of, read};
 use quorate_judge::{Judge, Judgement};
-use quorate_page::trace::TraceEvent;
+use quorate_page::long_trace::Focus;
 use quorate_page::{Finding, TracedRun, Twin};
 use serde_json::{Value, json};
 
 use crate::commands::history_args::{self, FormatName};
+use crate::commands::trace_file::TraceFile;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputKind {
@@ -65,9 +66,20 @@ pub(crate) fn draw_as(
     let of_run = judgement.is_none().then(|| Judge::new().history(history).ok()).flatten();
     let finding = judgement.map(Judgement::finding).or_else(|| run.finding(history));
     let title = run.title.unwrap_or_else(|| name_of(file));
-    let mut page = TracedRun::new(title, history, &run.trace, finding);
+    let mut focus = Focus::of(finding.as_ref(), history);
+    focus.at = run.shown_time.unwrap_or(focus.at);
+    let window = run.trace.times.window(focus).filter(|_| kind == OutputKind::Page);
     // A judgement may find something else than the failure that the twin is free of.
-    page.twin = run.twin.as_ref().filter(|_| judgement.is_none()).map(TwinFiles::as_twin);
+    let twin = match run.twin.filter(|_| judgement.is_none()) {
+        Some(TwinFiles { without, history, trace }) => {
+            let own = trace.times.window_beside(&run.trace.times, window.as_ref());
+            Some((without, history, trace.into_events(own.as_ref())?))
+        }
+        None => None,
+    };
+    let events = run.trace.into_events(window.as_ref())?;
+    let mut page = TracedRun::new(title, history, &events, finding);
+    page.twin = twin.as_ref().map(|(without, history, events)| Twin { without, history, events });
     page.anomalies = judgement.or(of_run.as_ref()).map(Judgement::drawings).unwrap_or_default();
     let mut content = Vec::new();
     match kind {
@@ -80,7 +92,7 @@ pub(crate) fn draw_as(
                 "name the --out folder of 'quorate run' or 'quorate test'",
             ));
         }
-        OutputKind::Mermaid if run.trace.is_empty() => {
+        OutputKind::Mermaid if events.is_empty() => {
             let what = format!("{}: a sequence diagram needs a simulated run", name_of(file));
             let remedy = "name a run's folder that has a trace.jsonl";
             return Err(Error::with_remedy(what, remedy));
@@ -107,7 +119,9 @@ pub(crate) struct RunFiles {
     /// The run's scenario and seed, if it has a repro file.
     pub(crate) title: Option<String>,
     failure: Option<Failure>,
-    pub(crate) trace: Vec<TraceEvent>,
+    pub(crate) trace: TraceFile,
+    /// The time that the page of a long run has to show, instead of its failure.
+    pub(crate) shown_time: Option<u64>,
     twin: Option<TwinFiles>,
 }
 
@@ -116,7 +130,7 @@ impl RunFiles {
         let Some(folder) = history.parent().filter(|_| history.ends_with("history.jsonl")) else {
             return Ok(RunFiles::default());
         };
-        let trace = read_trace(folder)?;
+        let trace = TraceFile::in_folder(folder)?;
         let mut run = RunFiles { trace, twin: TwinFiles::read(folder)?, ..RunFiles::default() };
         if let Some(Head { schedule, expected, .. }) = Head::read(&folder.join("repro.toml")) {
             run.title = Some(format!("{}, {}", schedule.scenario, schedule.run_name()));
@@ -129,7 +143,7 @@ impl RunFiles {
 
     /// The run's failure, with the operations that show it if the clients have seen it.
     fn finding(&self, history: &History) -> Option<Finding> {
-        let end = WorldTime::from_nanos(self.trace.last().map_or(u64::MAX, |event| event.time));
+        let end = WorldTime::from_nanos(self.trace.end.unwrap_or(u64::MAX));
         let Some(failure) = self.failure.clone() else {
             return self.title.is_some().then(Finding::of_passing_run);
         };
@@ -142,7 +156,7 @@ impl RunFiles {
 struct TwinFiles {
     without: String,
     history: History,
-    trace: Vec<TraceEvent>,
+    trace: TraceFile,
 }
 
 impl TwinFiles {
@@ -150,25 +164,13 @@ impl TwinFiles {
         let fields = failure_fields(folder).unwrap_or_default();
         let Some(without) = fields["passes_without"].as_str() else { return Ok(None) };
         let passing = folder.join("passing");
-        let trace = read_trace(&passing)?;
+        let trace = TraceFile::in_folder(&passing)?;
         if trace.is_empty() {
             return Ok(None);
         }
         let history = read_history(&passing.join("history.jsonl"))?;
         Ok(Some(TwinFiles { without: without.to_owned(), history, trace }))
     }
-
-    fn as_twin(&self) -> Twin<'_> {
-        Twin { without: &self.without, history: &self.history, events: &self.trace }
-    }
-}
-
-/// No events if the folder has no trace.
-fn read_trace(folder: &Path) -> Result<Vec<TraceEvent>, Error> {
-    let file = folder.join("trace.jsonl");
-    let Ok(trace) = files::read(&file) else { return Ok(Vec::new()) };
-    let events = trace.lines().map(serde_json::from_str).collect::<Result<_, _>>();
-    events.map_err(|error| Error::new(format!("{}: {error}", file.display())))
 }
 
 fn read_history(file: &Path) -> Result<History, Error> {

@@ -11,8 +11,8 @@ use quorate_base::program_name::quorate;
 use quorate_base::units::RoundedNanos;
 use quorate_base::user_text::shell_path;
 use quorate_engine::Seed;
-use quorate_engine::campaign::subject::{Schedule, Subject};
-use quorate_engine::campaign::{self, Expected, Failure, Outcome, RunName, RunOptions, repro};
+use quorate_engine::campaign::subject::{RunFor, Schedule, Subject};
+use quorate_engine::campaign::{self, Expected, Failure, Outcome, RunName, repro};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -282,5 +282,6 @@ pub(super) fn run_schedule(
     path: &Path,
     trace: bool,
 ) -> Result<Outcome, Error> {
-    schedule.run(RunOptions { trace }.into()).map_err(|error| error.about(path.display()))
+    let purpose = if trace { RunFor::Folder } else { RunFor::Verdict };
+    schedule.run(purpose).map_err(|error| error.about(path.display()))
 }

@@ -15,10 +15,8 @@ use serde_json::json;
 use super::answer::{Answer, in_html, in_json};
 use super::session::{Run, Session};
 
-pub(super) fn answer(path: &str, query: &str, session: &Session) -> Answer {
-    let parameters: BTreeMap<&str, &str> =
-        query.split('&').filter_map(|part| part.split_once('=')).collect();
-    let variant = variant(&parameters, &session.run.schedule)?;
+pub(super) fn answer(path: &str, parameters: &BTreeMap<&str, &str>, session: &Session) -> Answer {
+    let variant = variant(parameters, &session.run)?;
     let (run, remark) = variant.as_ref().map_or((&session.run, ""), |(run, it)| (run, it));
     match path {
         "/faults" => in_json(&session.planned_faults()),
@@ -28,7 +26,7 @@ pub(super) fn answer(path: &str, query: &str, session: &Session) -> Answer {
             None => "no violation".to_owned(),
         } })),
         "/state" => {
-            let (step, about) = step(&parameters, &run.outcome.trace)?;
+            let (step, about) = step(parameters, &run.outcome.trace)?;
             let Steered { plan, interventions } = Steered::clone(&run.schedule);
             let found = rewind_steered(&Arc::new(plan), &interventions, step)?;
             let mut found = found.ok_or("the run ends before")?;
@@ -40,10 +38,7 @@ pub(super) fn answer(path: &str, query: &str, session: &Session) -> Answer {
 }
 
 /// The run with the faults that the query leaves out or moves, if any, and that difference in words.
-fn variant(
-    parameters: &BTreeMap<&str, &str>,
-    schedule: &Steered,
-) -> Result<Option<(Run, String)>, String> {
+fn variant(parameters: &BTreeMap<&str, &str>, run: &Run) -> Result<Option<(Run, String)>, String> {
     let list = |name: &str| {
         let all = parameters.get(name).copied().unwrap_or_default();
         Vec::from_iter(all.split(',').filter(|part| !part.is_empty()))
@@ -55,7 +50,7 @@ fn variant(
         (0, at) => format!(", with {} moved", plural(at as u64, "fault")),
         (off, at) => format!(", without {} and with {at} moved", plural(off as u64, "fault")),
     };
-    let mut changed = schedule.clone();
+    let mut changed = Steered::clone(&run.schedule);
     for moved in at {
         let (number, time) = moved.split_once(':').ok_or("write NUMBER:NANOSECONDS")?;
         let number: usize = number.parse().map_err(|_| "a fault has a number")?;
@@ -68,7 +63,7 @@ fn variant(
         number += 1;
         !off.contains(&(number - 1).to_string().as_str())
     });
-    let run = Run::of(Arc::new(changed)).map_err(|error| error.to_string())?;
+    let run = Run::of(Arc::new(changed), run.window.clone()).map_err(|error| error.to_string())?;
     Ok(Some((run, remark)))
 }
 

@@ -1,7 +1,7 @@
 //! `quorate steer`: shows a simulated cluster in a browser, and lets the user intervene in its run.
 //!
 //! No past state is stored. An intervention becomes an entry of the schedule, which then runs again
-//! from its start.
+//! from its start. Of a long run only a window is traced, which follows the page.
 
 mod answer;
 mod effects;

@@ -1,5 +1,6 @@
 //! The HTTP server of `quorate steer`.
 
+use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::net::{IpAddr, SocketAddr};
 
@@ -68,18 +69,18 @@ fn is_from_own_page(request: &Request, listens_at: SocketAddr) -> bool {
 fn answer(request: &mut Request, session: &mut Session) -> Answer {
     let url = request.url().to_owned();
     let (path, query) = url.split_once('?').unwrap_or((&url, ""));
+    let parameters = BTreeMap::from_iter(query.split('&').filter_map(|part| part.split_once('=')));
+    let time = parameters.get("time").and_then(|time| time.parse().ok());
     match (request.method(), path) {
         // A page names planned faults by their places in the list that it shows.
         (Method::Post, "/edit")
-            if query
-                .strip_prefix("version=")
-                .is_some_and(|it| it != session.version.to_string()) =>
+            if parameters.get("version").is_some_and(|it| *it != session.version.to_string()) =>
         {
             Err("the run has changed since the page showed it, so nothing was done".to_owned())
         }
         (Method::Post, "/edit") => {
             let edit = serde_json::from_reader(request.as_reader().take(MAX_BODY_BYTES));
-            session.edit(edit.map_err(|error| format!("this is no edit: {error}"))?)?;
+            session.edit(edit.map_err(|error| format!("this is no edit: {error}"))?, time)?;
             in_json(&session.shown())
         }
         // `view --serve` may listen at an address that others reach.
@@ -97,7 +98,10 @@ fn answer(request: &mut Request, session: &mut Session) -> Answer {
             let (style, script) = (include_str!("steering.css"), include_str!("steering.js"));
             picture::write_scripted_page("quorate: steer a cluster", style, script, page)
         }),
-        (_, "/picture") => in_json(&session.shown()),
-        _ => inspection::answer(path, query, session),
+        (_, "/picture") => {
+            time.map_or(Ok(()), |time| session.look_at(time))?;
+            in_json(&session.shown())
+        }
+        _ => inspection::answer(path, &parameters, session),
     }
 }

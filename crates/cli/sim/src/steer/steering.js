@@ -6,7 +6,8 @@
 /**
  * @typedef {{at: number, text: string, planned?: string, effect?: {at: number, text: string} | null}} Entry
  * @typedef {{caption: {title: string, sentences: string[], is_sound: boolean}, picture: PictureData, version: number,
- *   heal_at: number, failed_at: number | null, interventions: Entry[], faults: Entry[], can_undo: boolean}} PageState
+ *   heal_at: number, failed_at: number | null, interventions: Entry[], faults: Entry[], can_undo: boolean,
+ *   in_full?: [number, number]}} PageState
  */
 
 /** In milliseconds. An election takes some hundred. */
@@ -71,6 +72,7 @@ class Steering {
     this.details.append(make("summary", "", "Inside the member"), this.inside);
     this.inspection = 0;
     this.bookmark = 0;
+    this.loading = 0;
     /** @type {HTMLButtonElement[]} */
     this.needOther = [];
     this.addActions();
@@ -148,7 +150,7 @@ class Steering {
    */
   edit(edit, time = this.picture.player.time, version = undefined) {
     return this.inTurn(async () => {
-      const edited = ask(`edit?version=${version ?? this.pageState.version}`, edit);
+      const edited = ask(`edit?version=${version ?? this.pageState.version}&time=${Math.floor(time)}`, edit);
       // After a refusal the page shows the run as it is, which another tab may have changed.
       this.show(await edited.catch(() => ask("picture")), time);
       await edited;
@@ -219,6 +221,23 @@ class Steering {
       row.classList.toggle("chosen", row.getAttribute("data-member") === String(this.member.selectedIndex));
     }
     this.inspect();
+    this.loadSteps();
+  }
+
+  /** Of a long run the page has only a window in full. It asks for another when the picture comes to rest outside. */
+  loadSteps() {
+    clearTimeout(this.loading);
+    const { player } = this.picture;
+    const isOutside = () => {
+      const [from, to] = this.pageState.in_full ?? [0, Infinity];
+      return !player.direction && (player.time < from || player.time >= to);
+    };
+    if (!isOutside()) return;
+    this.loading = setTimeout(() => this.inTurn(async () => {
+      const pageState = isOutside() ? await ask(`picture?time=${Math.floor(player.time)}`) : this.pageState;
+      const isAtViolation = player.frame === this.pageState.picture.violation?.frame;
+      this.show(pageState, isAtViolation ? undefined : player.time);
+    }), 150);
   }
 
   reasonToGoBack() {

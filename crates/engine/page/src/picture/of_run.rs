@@ -71,7 +71,9 @@ impl Picture {
                 dropped.entry((from, to, number)).or_insert(frame);
             }
         }
+        let gaps = frames_after_gaps(links.events);
         for (begins, event) in links.events.iter().enumerate() {
+            let next_gap = gaps.get(gaps.partition_point(|gap| *gap <= begins)).copied();
             let from = event.node.unwrap_or_default();
             for (index, sent) in event.sent.iter().enumerate() {
                 let (to, number) = (sent.to, sent.number);
@@ -80,8 +82,9 @@ impl Picture {
                 let ends = arrived
                     .or_else(|| dropped.get(&(from, to, number)).copied())
                     .or_else(|| is_lost.then_some(begins + 1))
-                    // A process that dies loses the messages that wait for it.
-                    .or_else(|| self.next_end_of(to, begins))
+                    // A process that dies loses the messages that wait for it. And an arrival may
+                    // be among the steps that a window leaves out.
+                    .or_else(|| self.next_end_of(to, begins).into_iter().chain(next_gap).min())
                     .unwrap_or(links.events.len());
                 let text = self.texts.intern(sent.text.as_deref().unwrap_or_default());
                 let in_flight = During { begins, ends };
@@ -144,6 +147,13 @@ impl Picture {
             self.cuts.push(Cut { from, to, cut });
         }
     }
+}
+
+/// The frames before which steps are missing.
+fn frames_after_gaps(events: &[TraceEvent]) -> Vec<usize> {
+    let steps = events.iter().enumerate().filter_map(|(frame, event)| Some((frame, event.step?)));
+    let pairs = steps.clone().zip(steps.skip(1));
+    pairs.filter(|((_, one), (_, next))| next.abs_diff(*one) > 1).map(|(_, next)| next.0).collect()
 }
 
 fn numbers(list: &Value) -> Vec<u32> {

@@ -1,5 +1,6 @@
 //! Writes the folder of a failure: schedules, history, trace and page.
 
+use std::borrow::Cow;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
@@ -9,6 +10,7 @@ use quorate_base::{Cancellation, files};
 use quorate_history::{History, Model, Recorder};
 use quorate_judge::text::Paint;
 use quorate_judge::{Judge, Judgement, Verdict};
+use quorate_page::long_trace::{Focus, Window};
 use quorate_page::{ExplainedStep, TracedRun, Twin};
 use serde_json::json;
 
@@ -22,6 +24,7 @@ use crate::campaign::{
     Expected, Failure, FailureKind, Found, Happening, Investigation, Outcome, Program,
     ShrinkLimits, Shrunk, shrink_schedule,
 };
+use crate::trace::TraceEvent;
 use crate::{TraceHash, WorldTime};
 
 /// The files of a failure.
@@ -159,18 +162,8 @@ fn write_shrunk<S: Schedule>(
         let hash = Some(outcome.trace_hash);
         write_records(&directory.join(twin::FOLDER), &**schedule, outcome, hash, program)?;
     }
-    let twin = passing.map(|((without, _), outcome)| Twin {
-        without,
-        history: history_of(outcome),
-        events: &outcome.trace,
-    });
+    let twin = passing.map(|((without, _), outcome)| (without.as_str(), outcome));
     let mut steps = write_explanation(directory, &**schedule, outcome, Some(failure), twin)?;
-    if let Some(twin) = twin {
-        let mut ours = S::chronicle(&outcome.trace).into_iter();
-        let theirs = S::chronicle(twin.events).into_iter();
-        let own = theirs.skip_while(|it| ours.next().as_ref() == Some(it));
-        steps.chronicle_of_twin = own.filter(|it| it.at <= failure.at).collect();
-    }
     if *lacks_trace {
         let replay = schedule.replay_command(&artifacts.repro);
         let folder = shell_path(directory);
@@ -255,8 +248,7 @@ fn write_records<S: Schedule>(
     let mut operations = Vec::new();
     history_of(outcome).write(&mut operations)?;
     files::write(&artifacts.history, &operations)?;
-    let lines = outcome.trace.iter().map(|event| json!(event).to_string());
-    files::write_lines(&artifacts.trace, lines)?;
+    files::write_lines(&artifacts.trace, outcome.earlier_events.lines_with(&outcome.trace))?;
     outcome
         .files
         .iter()
@@ -271,19 +263,20 @@ fn history_of(outcome: &Outcome) -> &History {
 }
 
 /// Writes the failure, its steps and its page beside the run's records. `failure` is the one that the
-/// report names. It is not the outcome's if two runs have differed.
+/// report names. It is not the outcome's if two runs have differed. `twin` is the entry that the
+/// passing run lacks, and that run.
 fn write_explanation<S: Schedule>(
     directory: &Path,
     schedule: &S,
     outcome: &Outcome,
     failure: Option<&Failure>,
-    twin: Option<Twin<'_>>,
+    twin: Option<(&str, &Outcome)>,
 ) -> io::Result<ReportSteps> {
     let artifacts = Artifacts::at::<S>(directory.to_owned());
     if let Some(Failure { kind, violation, statement, message, .. }) = failure {
         let mut fields = json!({ "kind": kind, "violation": violation, "guarantee": statement, "message": message });
-        if let Some(twin) = twin {
-            fields["passes_without"] = twin.without.into();
+        if let Some((without, _)) = twin {
+            fields["passes_without"] = without.into();
         }
         files::write(&directory.join("failure.json"), format!("{fields}\n").as_bytes())?;
     }
@@ -294,10 +287,21 @@ fn write_explanation<S: Schedule>(
     }
     let finding = finding.unwrap_or_else(quorate_page::Finding::of_passing_run);
     let title = format!("{}, {}", schedule.origin().0, schedule.run_name());
-    let mut run = TracedRun::new(title, history, &outcome.trace, Some(finding));
+    let times = outcome.earlier_events.times_with(&outcome.trace);
+    let window = times.window(Focus::of(Some(&finding), history));
+    let events = shown_events(outcome, window.as_ref());
+    let twin_events = twin.map(|(_, twin)| {
+        let own_times = twin.earlier_events.times_with(&twin.trace);
+        shown_events(twin, own_times.window_beside(&times, window.as_ref()).as_ref())
+    });
+    let mut run = TracedRun::new(title, history, &events, Some(finding));
     let judgement = judge_again(failure, &artifacts.history);
     run.anomalies = judgement.as_ref().map(Judgement::drawings).unwrap_or_default();
-    run.twin = twin;
+    run.twin = twin.zip(twin_events.as_deref()).map(|((without, twin), events)| Twin {
+        without,
+        history: history_of(twin),
+        events,
+    });
     let mut page = Vec::new();
     let explanation = run.write_page_and_explain(&mut page)?;
     files::write(&artifacts.page, &page)?;
@@ -320,16 +324,38 @@ fn write_explanation<S: Schedule>(
         };
         Happening { at: failure.at, text }
     });
-    let parting = explanation.comparison.as_ref().and_then(|it| outcome.trace.get(it.shared));
+    let parting = explanation.comparison.as_ref().and_then(|it| events.get(it.shared));
     let parted_at = parting.map(|event| WorldTime::from_nanos(event.time));
     Ok(ReportSteps {
         explanation,
         parted_at,
-        chronicle_of_twin: Vec::new(),
+        chronicle_of_twin: chronicle_of_twin::<S>(&run, failure),
         remark: None,
         verdict,
         is_verdict_needed: !run.anomalies.is_empty(),
     })
+}
+
+/// All events of a run, or what a window keeps of them.
+fn shown_events<'a>(outcome: &'a Outcome, window: Option<&Window>) -> Cow<'a, [TraceEvent]> {
+    let all = outcome.earlier_events.events_with(&outcome.trace);
+    match window {
+        Some(window) => window.cut(all).into(),
+        None if outcome.earlier_events.is_empty() => Cow::Borrowed(&outcome.trace),
+        None => all.collect(),
+    }
+}
+
+/// The twin's main events from where they differ from the run's, up to the failure.
+fn chronicle_of_twin<S: Schedule>(
+    run: &TracedRun<'_>,
+    failure: Option<&Failure>,
+) -> Vec<Happening> {
+    let Some((twin, failure)) = run.twin.zip(failure) else { return Vec::new() };
+    let mut ours = S::chronicle(run.events).into_iter();
+    let theirs = S::chronicle(twin.events).into_iter();
+    let own = theirs.skip_while(|it| ours.next().as_ref() == Some(it));
+    own.filter(|it| it.at <= failure.at).collect()
 }
 
 /// Explains an invalid history. It reads the history's file, so that the explanation has line

@@ -15,6 +15,7 @@ pub(super) mod signature;
 use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
+use quorate_page::long_trace::PackedEvents;
 
 use self::findings::RunFindings;
 use super::{Failure, Feature, Findings, Inherited, LineHits, PointsOfRun, Signature};
@@ -71,6 +72,9 @@ pub struct Outcome {
     pub refuting: Vec<OperationId>,
     /// The run's events, if they were asked for.
     pub trace: Vec<TraceEvent>,
+    /// The events before those, if a long run of the store is traced only for its folder.
+    #[doc(hidden)]
+    pub earlier_events: PackedEvents,
     /// Which of the schedule's faults took effect; empty if that is not known.
     pub took_effect: Vec<bool>,
     /// Further files for the folder of a traced run: the path within it, and the contents.

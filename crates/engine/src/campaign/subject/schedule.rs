@@ -95,6 +95,10 @@ pub enum RunFor<'a, S> {
     /// The trace and the files of a run that has ended with an error, up to that error. A schedule
     /// that cannot keep them returns the error again.
     PostMortem,
+    /// Like [`RunFor::Trace`], but only to [write the run](crate::campaign::write_run), so a long
+    /// trace may be packed.
+    #[doc(hidden)]
+    Folder,
 }
 
 impl<S> RunFor<'_, S> {
@@ -105,7 +109,11 @@ impl<S> RunFor<'_, S> {
             Self::Verdict | Self::QuickVerdict | Self::Search { .. } | Self::Shrinking { .. } => {
                 false
             }
-            Self::Trace | Self::Report { .. } | Self::Comparison | Self::PostMortem => true,
+            Self::Trace
+            | Self::Report { .. }
+            | Self::Comparison
+            | Self::PostMortem
+            | Self::Folder => true,
         };
         RunOptions { trace }
     }

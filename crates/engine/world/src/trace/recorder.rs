@@ -23,7 +23,7 @@ pub(crate) struct SentMessage<M> {
 
 /// Collects the events of a trace.
 pub(crate) struct Recorder<M> {
-    events: Vec<TraceEvent>,
+    pub(crate) events: Vec<TraceEvent>,
     /// The number of the last step that has begun.
     step: u64,
     /// Whether that step is unfinished. If it still is when the trace is taken, the process
@@ -117,6 +117,17 @@ impl<M> Recorder<M> {
         (event.cause, event.disk) = (caused_by, std::mem::take(&mut record.taken));
         (self.step, self.is_in_step) = (index, true);
         self.events.push(event);
+    }
+
+    /// Forgets what a step that is not recorded makes obsolete.
+    #[cold]
+    pub(crate) fn skip(&mut self, step: &Step) {
+        let record = self.nodes.entry(step.node).or_default();
+        record.timers.clear();
+        if let Cause::Disk { token } = step.cause {
+            pop_batch(&mut record.completed, token);
+        }
+        self.marks.clear();
     }
 
     /// The event of the step that is being taken.

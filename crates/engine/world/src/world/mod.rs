@@ -41,6 +41,8 @@ pub struct World<S: System> {
     event_budget: u64,
     steps: u64,
     last_step: Option<Step>,
+    /// The recorder during a step that the trace leaves out.
+    paused_recorder: Option<Recorder<S::Message>>,
 }
 
 /// Why a run ended early.
@@ -96,6 +98,7 @@ impl<S: System> World<S> {
             event_budget: config.event_budget,
             steps: 0,
             last_step: None,
+            paused_recorder: None,
         })
     }
 
@@ -244,7 +247,8 @@ impl<S: System> World<S> {
     /// Takes the events that were recorded since the last call. After a panic, the last one is the
     /// step in which it happened.
     pub fn take_events(&mut self) -> Vec<TraceEvent> {
-        self.state.recorder.as_mut().map(Recorder::take).unwrap_or_default()
+        let recorder = self.state.recorder.as_mut().or(self.paused_recorder.as_mut());
+        recorder.map(Recorder::take).unwrap_or_default()
     }
 
     /// Takes the [events](World::take_events) as lines of `trace.jsonl`.
@@ -528,6 +532,8 @@ impl<S: System> World<S> {
     fn end_step(&mut self, step: Step) -> Result<(), Stop<S::Violation>> {
         if self.state.recorder.is_some() {
             self.record_end(step.node);
+        } else if self.paused_recorder.is_some() {
+            self.state.recorder = self.paused_recorder.take();
         }
         let view = View { nodes: &self.nodes, state: &self.state };
         match self.system.observe(&step, &view) {
@@ -539,6 +545,14 @@ impl<S: System> World<S> {
     #[cold]
     fn record_begin(&mut self, step: &Step) {
         let Some(recorder) = &mut self.state.recorder else { return };
+        let is_input =
+            matches!(step.cause, Cause::Message { .. } | Cause::Timer(_) | Cause::Disk { .. });
+        if is_input && self.system.skips_in_trace(step) {
+            recorder.skip(step);
+            self.paused_recorder = self.state.recorder.take();
+            return;
+        }
+        self.system.offer_events(&mut recorder.events);
         let name = match step.cause {
             Cause::Boot { .. } => self.system.node_name(step.node),
             Cause::Timer(timer) => self.system.timer_name(step.node, timer),

@@ -50,7 +50,8 @@ fn terms(log: &raft::Log) -> Vec<(u64, u64)> {
     terms
 }
 
-/// `before` is `None` at a start. `changed_from` is the first entry that the step has changed.
+/// `before` is `None` if the trace lacks it, as at a start. `changed_from` is the first entry that
+/// the step has changed.
 pub(crate) fn note(
     before: Option<&Replica>,
     member: &Member,

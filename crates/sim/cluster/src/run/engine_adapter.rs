@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_engine::trace::TraceEvent;
 use quorate_engine::{
     Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
     WorldTime,
@@ -23,6 +24,7 @@ use super::measurements::Leadership;
 use super::old_copies::{DiskCopy, Forgetting};
 use super::state_at_step::RewindRequest;
 use super::steering::Steering;
+use super::tracing::Tracing;
 use super::{Stopped, altered_entries, earlier_releases};
 use crate::check_exceptions::Exception;
 use crate::invariants::{ClusterEvent, Invariants, Observation, ShadowCluster};
@@ -100,6 +102,7 @@ pub(crate) struct Cluster {
     pub(super) leadership: Leadership,
     pub(super) pairs: Pairs,
     pub(super) states_by_role: StatesByRole,
+    pub(super) tracing: Tracing,
 }
 
 impl Cluster {
@@ -152,6 +155,7 @@ impl Cluster {
             leadership: Leadership::default(),
             pairs: Pairs::new(),
             states_by_role: StatesByRole::default(),
+            tracing: Tracing::Off,
             nodes,
             schedule,
             plan,
@@ -454,7 +458,8 @@ impl System for Cluster {
                 if let Some((state, replica)) = before {
                     step_descriptions::note_step(&state, member, io);
                     let changed_from = member.activity.changed_from;
-                    replica_record::note(Some(&replica), &member.member, changed_from, io);
+                    let recorded = (!self.tracing.take_skipped(io.node())).then_some(&replica);
+                    replica_record::note(recorded, &member.member, changed_from, io);
                 }
             }
             ClusterNode::Client(client) => {
@@ -594,5 +599,13 @@ impl System for Cluster {
             None if timer == CALLS_TIMER => "calls".to_owned(),
             None => "read".to_owned(),
         })
+    }
+
+    fn skips_in_trace(&mut self, step: &Step) -> bool {
+        self.tracing.skips(step)
+    }
+
+    fn offer_events(&mut self, events: &mut Vec<TraceEvent>) {
+        self.tracing.pack(events, &self.nodes);
     }
 }

@@ -31,6 +31,7 @@ mod rollback;
 mod rot_repair;
 mod state_at_step;
 mod steering;
+mod tracing;
 mod voided_read_lease;
 
 use std::collections::BTreeMap;
@@ -46,10 +47,12 @@ use quorate_engine::{
 use quorate_history::History;
 use quorate_oracle::consensus::Breach;
 use quorate_oracle::symptom::Symptom;
+use quorate_page::long_trace::PackedEvents;
 
 use self::engine_adapter::Cluster;
 pub use self::state_at_step::{rewind, rewind_steered};
 pub(crate) use self::steering::Steering;
+pub(crate) use self::tracing::Tracing;
 use crate::check_exceptions::Exception;
 use crate::check_names::find_check;
 use crate::invariants::{self, Invariants, fault_model};
@@ -86,6 +89,8 @@ pub struct Run {
     pub history: History,
     /// The run's events, if `RunOptions::trace` is set.
     pub trace: Vec<trace::TraceEvent>,
+    /// The events before those, if they were packed.
+    pub(crate) earlier_events: PackedEvents,
     /// Which of the schedule's faults took effect.
     pub took_effect: Vec<bool>,
     /// The members that refused to start from their disks at the end, and why. That is a violation
@@ -106,6 +111,7 @@ impl From<Run> for campaign::Outcome {
         outcome.empty = run.empty;
         outcome.took_effect = run.took_effect;
         outcome.trace = run.trace;
+        outcome.earlier_events = run.earlier_events;
         outcome.set_failure(run.failure);
         // Finding these operations means judging again, and only the page of a traced run shows them.
         if !outcome.trace.is_empty()
@@ -137,9 +143,19 @@ pub fn simulate_steered(
     interventions: &[Intervention],
     options: RunOptions,
 ) -> Result<Run, String> {
+    simulate_tracing(plan, interventions, options.into())
+}
+
+pub(crate) fn simulate_tracing(
+    plan: &Arc<Schedule>,
+    interventions: &[Intervention],
+    tracing: Tracing,
+) -> Result<Run, String> {
     let mut world = build(plan, interventions, u64::MAX)?;
     let schedule = &Arc::clone(&world.system().schedule);
-    if options.trace {
+    let is_traced = !matches!(tracing, Tracing::Off);
+    if is_traced {
+        world.system_mut().tracing = tracing;
         world.record_trace();
     }
     let drilled = schedule.component_drills().run();
@@ -153,7 +169,7 @@ pub fn simulate_steered(
         outcome.events = drill.failure.step;
         outcome.lived = drill.failure.at.since(WorldTime::ZERO);
         outcome.history = drill.history(outcome.history.header());
-        if options.trace {
+        if is_traced {
             outcome.trace = drill.trace();
         }
     }
@@ -311,6 +327,13 @@ fn into_outcome(
     let faults = world.injected_faults();
     let mut trace = world.take_events();
     history_annotations::name_clients_in_faults(&mut trace, &world.system().nodes);
+    // A trace ends when its run does, even if it has skipped the last step.
+    if let Some(last) = world.last_step()
+        && trace.iter().rev().find_map(|event| event.step).is_some_and(|step| step < last.index)
+    {
+        let (time, kind) = (last.time.as_nanos(), trace::Kind::Run);
+        trace.push(trace::TraceEvent::of_node(time, last.index, last.node.0, kind));
+    }
     let (history, invariants);
     let mut outcome = Run {
         failure: None,
@@ -324,6 +347,7 @@ fn into_outcome(
         elections: world.system().shadow().elections,
         empty: None,
         trace,
+        earlier_events: world.system_mut().tracing.take_packed(),
         took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
         refusals: world.system().refusals.clone(),
         leadership: std::mem::take(&mut world.system_mut().leadership),

@@ -11,12 +11,13 @@ pub(super) mod sweep_page;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::campaign::coverage::Covered;
 use crate::campaign::grid::Grid;
 use crate::campaign::lcov;
 use crate::exit_codes::Exit;
-use crate::flag_value_parsers::parse_address;
+use crate::flag_value_parsers::{parse_address, parse_duration};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use clap::Args;
@@ -59,6 +60,11 @@ pub struct ViewArgs {
     #[arg(long, value_name = "MODEL", value_parser = workload_parser())]
     #[arg(help_heading = "If a history is not recognized")]
     model: Option<WorkloadKind>,
+    /// Of a long run of 'quorate sim', show the steps up to this time in full [default: its failure,
+    /// or its beginning]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    #[arg(conflicts_with_all = ["serve", "kind", "beside"])]
+    at: Option<Duration>,
     /// The kind of output
     #[arg(long = "as", value_enum, value_name = "KIND", default_value = "page")]
     kind: OutputKind,
@@ -171,7 +177,8 @@ pub(crate) fn run(
         return Err(nothing_to_show(run));
     }
     let file = if history.is_file() { &history } else { run };
-    let run = RunFiles::beside(file)?;
+    let mut run = RunFiles::beside(file)?;
+    run.shown_time = args.at.map(|time| time.as_nanos() as u64);
     let interrupt = Interrupt::listen()?;
     let judge = Judge::new()
         .format(args.input_format.map(Into::into))

@@ -23,9 +23,6 @@ use crate::test_plan::{baseline_of, chosen_in};
 const MAX_OTHER_TESTS_LISTED: usize = 5;
 const HIDDEN_BY_SUCCESS: &str =
     "\n  The command has succeeded all the same, as if it retried a test or dropped its result.";
-/// A test that passes may log an exception, but none of these.
-const FATAL_REPORTS: [&str; 4] =
-    ["WARNING: DATA RACE", "Sanitizer: ", "Fatal Python error", " [running]:"];
 
 /// A run fails if its exit code says so, or if any attempt of a test has failed.
 pub(super) fn judge(
@@ -61,9 +58,7 @@ pub(super) fn judge(
         judge_success(cx, &failed, retry, findings)?;
         return stray_errors::judge(cx, findings);
     } else if fails_after_tests(status, &results)
-        && is_only_incomplete(&cx.plan.tests.order, &cx.jobs.kept_output, || {
-            fails_when_whole(cx.plan)
-        })
+        && is_only_incomplete(&cx.plan.tests.order, &output, || fails_when_whole(cx.plan))
     {
         return stray_errors::judge(cx, findings);
     }
@@ -209,15 +204,13 @@ fn fails_after_tests(status: ExitStatus, results: &TestResults) -> bool {
 /// one with all of its tests too.
 fn is_only_incomplete(
     order: &TestOrder,
-    lines: &[String],
+    output: &TestOutput,
     fails_when_whole: impl FnOnce() -> bool,
 ) -> bool {
-    let is_fatal = |line: &String| FATAL_REPORTS.iter().any(|it| line.contains(*it));
-    if order.only.is_none() || lines.iter().any(is_fatal) {
+    if order.only.is_none() || output.has_fatal_report() {
         return false;
     }
-    misses_coverage(lines)
-        || !order.lists_all && !TestOutput::of(lines).has_crash() && !fails_when_whole()
+    output.misses_coverage() || !order.lists_all && !output.has_crash() && !fails_when_whole()
 }
 
 /// Whether the command still fails if no test is left out. What cannot run excuses nothing.
@@ -234,14 +227,6 @@ fn fails_when_whole(plan: &Plan) -> bool {
         failure if !chosen_in(plan).is_empty() => failure.is_some() || has_failed_test,
         failure => failure.is_some_and(|it| it.violation == "ProgramFailed"),
     }
-}
-
-/// These are the words of Jest, Vitest, nyc, c8, coverage.py and pytest-cov.
-fn misses_coverage(lines: &[String]) -> bool {
-    lines.iter().map(|line| line.to_lowercase()).any(|line| {
-        line.contains("coverage")
-            && ["threshold", "fail-under", "not reached"].iter().any(|it| line.contains(*it))
-    })
 }
 
 fn first_line(plan: &Plan, test: &FailedTest) -> String {
@@ -293,7 +278,7 @@ fn quoted(plan: &Plan, lines: &[String]) -> String {
 fn leaving_tests_out_excuses_no_crash_and_no_race() {
     let part = TestOrder::alone("a");
     let all = TestOrder { lists_all: true, ..part.clone() };
-    for (output, excuses_part, excuses_all) in [
+    for (text, excuses_part, excuses_all) in [
         ("ERROR: Coverage failure: total of 50 is less than fail-under=90", true, true),
         ("2 snapshots are unused", true, false),
         ("WARNING: DATA RACE\ncoverage is below the threshold", false, false),
@@ -301,10 +286,10 @@ fn leaving_tests_out_excuses_no_crash_and_no_race() {
         ("panic: send on closed channel", false, false),
         ("Traceback (most recent call last):\n  File \"a.py\", line 1\nKeyError: 1", false, false),
     ] {
-        let lines = Vec::from_iter(output.lines().map(str::to_owned));
-        assert_eq!(is_only_incomplete(&part, &lines, || false), excuses_part, "{output}");
-        assert_eq!(is_only_incomplete(&all, &lines, || false), excuses_all, "{output}");
-        assert!(!is_only_incomplete(&TestOrder::default(), &lines, || false), "{output}");
-        assert_eq!(is_only_incomplete(&part, &lines, || true), excuses_all, "{output}");
+        let output = TestOutput::of(text.lines());
+        assert_eq!(is_only_incomplete(&part, &output, || false), excuses_part, "{text}");
+        assert_eq!(is_only_incomplete(&all, &output, || false), excuses_all, "{text}");
+        assert!(!is_only_incomplete(&TestOrder::default(), &output, || false), "{text}");
+        assert_eq!(is_only_incomplete(&part, &output, || true), excuses_all, "{text}");
     }
 }

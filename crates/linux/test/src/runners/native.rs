@@ -43,7 +43,7 @@ impl NativeRun {
         let uncached = go::default_flags(&build, "go").map(|it| format!("-count=1 {it}"));
         let variables = Vec::from_iter(uncached.map(|flags| ("GOFLAGS", flags)));
         let finished = build.run(words, &variables, log.path())?;
-        let output = TestOutput::of(&Vec::from_iter(finished.output.lines().map(str::to_owned)));
+        let output = TestOutput::of(finished.output.lines());
         let results = output.results();
         let has_no_tests =
             results.passed.is_empty() && (output.has_no_tests() || output.has_skipped_all());

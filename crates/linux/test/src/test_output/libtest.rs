@@ -8,6 +8,7 @@ use super::crashes;
 use super::results::{Format, TestResults};
 use super::text::{until, with_rest};
 
+pub(super) const PANICKED: &str = "panicked";
 const SHOULD_PANIC: &str = " - should panic";
 
 pub(super) const FORMAT: Format = Format { words: &["test ", " stdout ----", " --- FAILED"], read };
@@ -42,9 +43,6 @@ fn read(lines: &[&str]) -> TestResults {
 /// The panics that belong to no test which has failed or should panic. A task of tokio panics on its
 /// test's own thread, so the output does not tell it from a panic that the test has caught.
 pub(super) fn stray_panics(lines: &[&str]) -> Vec<Vec<String>> {
-    if !lines.iter().any(|line| panicked_thread(line).is_some()) {
-        return Vec::new();
-    }
     let failed = read(lines).failed;
     let marked = lines.iter().filter_map(|it| it.strip_prefix("test ")?.split_once(SHOULD_PANIC));
     let mut expected = BTreeSet::from_iter(marked.map(|(name, _)| name));
@@ -78,7 +76,7 @@ fn progress_of(line: &str) -> Option<(&str, &str)> {
 }
 
 fn panicked_thread(line: &str) -> Option<&str> {
-    Some(line.contains("panicked").then(|| rust::panic(line))??.thread)
+    Some(line.contains(PANICKED).then(|| rust::panic(line))??.thread)
 }
 
 fn has_failed(results: &TestResults, name: &str) -> bool {

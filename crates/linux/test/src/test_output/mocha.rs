@@ -6,12 +6,15 @@ use super::text::{
     Outline, indentation, is_number, numbered_title, until, with_rest, without_duration,
 };
 
-pub(super) const FORMAT: Format = Format { words: &[" passing ("], read };
+/// It follows the count that divides the verdicts from the failures.
+const PASSING: &str = " passing (";
+
+pub(super) const FORMAT: Format = Format { words: &[PASSING], read };
 
 fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
     let is_count =
-        |line: &&str| line.split_once(" passing (").is_some_and(|(it, _)| is_number(it.trim()));
+        |line: &&str| line.split_once(PASSING).is_some_and(|(it, _)| is_number(it.trim()));
     let Some(counts) = lines.iter().position(is_count) else { return results };
     let mut outline = Outline::default();
     for line in lines[..counts].iter().filter(|line| line.starts_with("  ")) {

@@ -53,12 +53,16 @@ const FORMATS: [Format; 14] = [
     tap::FORMAT,
 ];
 
+/// A test that passes may log an exception, but none of these.
+const FATAL_REPORTS: [&str; 4] =
+    ["WARNING: DATA RACE", "Sanitizer: ", "Fatal Python error", " [running]:"];
+
 /// A command's merged stdout and stderr.
 pub(crate) struct TestOutput(PlainText);
 
 impl TestOutput {
-    pub(crate) fn of(lines: &[String]) -> TestOutput {
-        TestOutput(PlainText::of(lines.iter().map(String::as_str)))
+    pub(crate) fn of(lines: impl IntoIterator<Item = impl AsRef<str>>) -> TestOutput {
+        TestOutput(PlainText::of(lines))
     }
 
     /// They are empty for an unknown format.
@@ -89,6 +93,17 @@ impl TestOutput {
     /// Whether the plain message is a crash or an error, and not just the last lines.
     pub(crate) fn has_crash(&self) -> bool {
         crashes::find(&self.0.lines()).is_some()
+    }
+
+    /// Whether a runtime or a sanitizer has reported a race, a leak or a fatal error.
+    pub(crate) fn has_fatal_report(&self) -> bool {
+        !self.0.lines_with(&FATAL_REPORTS).is_empty()
+    }
+
+    /// Whether Jest, Vitest, nyc, c8, coverage.py or pytest-cov complains of too little coverage.
+    pub(crate) fn misses_coverage(&self) -> bool {
+        let complaints = self.0.lines_with(&["threshold", "fail-under", "not reached"]);
+        complaints.iter().any(|line| line.to_lowercase().contains("coverage"))
     }
 
     /// Whether a framework says that it has not got to any test.

@@ -11,11 +11,11 @@ use memchr::memmem;
 pub(super) struct PlainText(String);
 
 impl PlainText {
-    pub(super) fn of<'a>(lines: impl IntoIterator<Item = &'a str>) -> PlainText {
+    pub(super) fn of(lines: impl IntoIterator<Item = impl AsRef<str>>) -> PlainText {
         let mut text = String::new();
         for line in lines {
             let start = text.len();
-            push_without_colours(&mut text, line);
+            push_without_colours(&mut text, line.as_ref());
             text.truncate(start + text[start..].trim_end().len());
             text.push('\n');
         }

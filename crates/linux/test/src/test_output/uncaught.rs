@@ -9,7 +9,7 @@
 use quorate_frames::python::TRACEBACK;
 
 use super::crashes::{exception, python_traceback};
-use super::libtest;
+use super::libtest::{self, PANICKED};
 use super::plain_text::PlainText;
 use super::text::{dedent, indented_below, until, with_rest};
 
@@ -24,7 +24,7 @@ const MAX_LINES_BEFORE_TRACEBACK: usize = 2;
 
 /// The first line of each message, which begins with its place if that is known.
 pub(super) fn find(text: &PlainText) -> Vec<String> {
-    let words = [&[OF_THREAD, OF_ASYNCIO, OF_NODE, RULE_OF_VITEST, "panicked"][..], &OF_OTHERS];
+    let words = [&[OF_THREAD, OF_ASYNCIO, OF_NODE, RULE_OF_VITEST, PANICKED][..], &OF_OTHERS];
     let lines = &text.lines_if_any_has(&words.concat());
     let exceptions = with_rest(lines).filter_map(|(line, rest)| exception_at(line, rest));
     let messages = exceptions.chain(libtest::stray_panics(lines));

@@ -5,13 +5,14 @@ use super::results::{Format, TestResults};
 use super::text::{is_number, until, with_rest};
 
 const FAILURE: &str = " FAIL  ";
+/// Other runners print `FAIL` and `✓` too, but only Vitest begins a line with one of these.
+const HEADINGS: [&str; 2] = [" RUN  v", " Test Files  "];
 
-pub(super) const FORMAT: Format = Format { words: &[" RUN  v", " Test Files  "], read };
+pub(super) const FORMAT: Format = Format { words: &HEADINGS, read };
 
 fn read(lines: &[&str]) -> TestResults {
     let mut results = TestResults::default();
-    let is_own = |line: &&str| line.starts_with(" RUN  v") || line.starts_with(" Test Files  ");
-    if !lines.iter().any(is_own) {
+    if !lines.iter().any(|line| HEADINGS.iter().any(|heading| line.starts_with(heading))) {
         return results;
     }
     for (line, rest) in with_rest(lines) {

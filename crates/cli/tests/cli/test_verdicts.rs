@@ -119,6 +119,36 @@ fn tests_that_are_all_skipped_do_not_pass() {
 }
 
 #[test]
+fn a_refusal_excuses_only_the_test_that_fails_by_it() {
+    require!(need_programs(&["/usr/bin/python3"]));
+    let folder = require!(script(""));
+    let source = "import ctypes, os, socket, unittest
+def host(): socket.gethostbyname('database.invalid')
+def call():
+    if ctypes.CDLL(None, use_errno=True).unshare(0x04000000):
+        raise OSError(os.strerror(ctypes.get_errno()))
+class Tests(unittest.TestCase):
+    def test_asks(self):
+        self.assertRaises(OSError, host)
+        self.assertRaises(OSError, call)
+    def test_broken(self): self.assertEqual(1, 2)
+    def test_host(self): host()
+    def test_call(self): call()
+";
+    folder.write("a.py", source);
+    for (test, verdict, exit_code) in [
+        ("broken", "always fails: in", 1),
+        ("host", "cannot run here: it needs a network", 2),
+        ("call", "cannot run here: it makes a call", 2),
+    ] {
+        let unittest = format!("/usr/bin/python3 -m unittest a -k asks -k {test}");
+        let run = folder.run(&format!("test --seed 1 --no-shrink -- {unittest}"));
+        let run = run.expect_code(exit_code);
+        assert!(run.stdout.contains(verdict) && run.stdout.contains("database.invalid"), "{run}");
+    }
+}
+
+#[test]
 fn a_test_that_fails_only_here_is_not_blamed_after_a_native_run() {
     let folder = require!(script(&format!("echo ran >> log; ! {IS_SIMULATED}")));
     let blind = folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(1);

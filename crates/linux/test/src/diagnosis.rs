@@ -240,13 +240,15 @@ impl Sampler<'_> {
         sample
     }
 
-    /// Another test may be the one that asks for a host or a call. `None` unless this one fails without.
+    /// Another test may be the one that asks for a host or a call. `None` unless this one passes, or
+    /// fails without.
     fn of_test_alone(&self) -> Option<Rate> {
         let mut plan = self.planner.new_start(self.cluster, self.seeds().next()?);
         let test = test_of(self.finding).filter(|_| plan.tests.can_select())?;
         plan.tests.order = TestOrder::alone(plan.tests.unit_of(test));
-        let rate = self.rate_of(&Arc::new(plan).run(RunFor::QuickVerdict).ok()?);
-        (rate.failed > 0 && !rate.has_obstacle()).then_some(rate)
+        let outcome = Arc::new(plan).run(RunFor::QuickVerdict).ok()?;
+        let rate = self.rate_of(&outcome);
+        (has_passed_in(test, &outcome) || rate.failed > 0 && !rate.has_obstacle()).then_some(rate)
     }
 
     fn seeds(&self) -> impl Iterator<Item = Seed> + use<> {

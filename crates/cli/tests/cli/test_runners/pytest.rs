@@ -51,6 +51,24 @@ fn a_retry_is_no_fix_and_a_failure_has_its_place_without_a_traceback() {
 
 #[test]
 #[ignore = "needs pytest; .ci/test-runners runs it"]
+fn a_host_that_an_import_asks_for_excuses_no_test() {
+    let tests = "import socket
+def is_online(host):
+    try: return bool(socket.gethostbyname(host))
+    except OSError: return False
+IS_ONLINE = is_online('probe.invalid')
+def test_broken(): assert 1 == 2
+def test_online(): assert is_online('database.invalid')
+";
+    let folder = require!(project(&["pytest"], &[("t.py", tests)]));
+    for (test, exit_code) in [("broken", 1), ("online", 2)] {
+        let command = format!("test --seed 1 --no-shrink -- {PYTEST} t.py::test_{test}");
+        folder.run(&command).expect_code(exit_code);
+    }
+}
+
+#[test]
+#[ignore = "needs pytest; .ci/test-runners runs it"]
 fn a_subtest_fails_as_its_test_at_its_own_line() {
     let tests = "import os, unittest
 class Dice(unittest.TestCase):

@@ -2,6 +2,7 @@
 
 mod adapter_files;
 mod hang;
+mod obstacles;
 mod periods;
 mod quoting;
 mod sightings;
@@ -14,7 +15,7 @@ use std::ops::ControlFlow;
 use quorate_engine::campaign::{MarkKind, Outcome};
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::ids::ThreadId;
-use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, RequestKind};
+use quorate_linux::kernel::{Concurrency, ExitStatus, Kernel, UnmetRequest};
 use quorate_run_core::failures::assertion::Assertion;
 use quorate_run_core::failures::early_exit::{EarlyExit, Symptom, TEST_HANGS};
 use quorate_run_core::plan::test_control::ObservedTests;
@@ -27,15 +28,19 @@ use quorate_run_core::simulation::{
 
 use super::TestPlan;
 use super::variations::{has_had_effect, varied_in};
-use crate::findings::{Obstacle, TestFindings};
+use crate::findings::TestFindings;
 use crate::test_output::TestOutput;
 
 /// A test gets these for each second of its timeout, which is far longer than it should run.
 const STEPS_PER_SECOND: u64 = 2_000;
 
 pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
-    let usual =
-        RunSetup::new(plan, TestRun { test: test.clone(), findings: TestFindings::default() });
+    let run = TestRun {
+        test: test.clone(),
+        findings: TestFindings::default(),
+        requests_of_imports: Vec::new(),
+    };
+    let usual = RunSetup::new(plan, run);
     let programs = 1 + u64::from(test.neighbour.is_some());
     let rules = Rules {
         max_steps: step_budget(test.timeout, STEPS_PER_SECOND) * programs,
@@ -61,6 +66,8 @@ pub(super) fn set_up(test: &TestPlan, plan: &Plan) -> RunSetup {
 struct TestRun {
     test: TestPlan,
     findings: TestFindings,
+    /// What the command had asked for in vain when an adapter began the first test.
+    requests_of_imports: Vec<UnmetRequest>,
 }
 
 impl Lifecycle for TestRun {
@@ -98,6 +105,9 @@ impl Lifecycle for TestRun {
             (false, true) => "the test begins to depend on timing",
             (false, false) => "the test becomes concurrent",
         };
+        if tests.awaits_first_test {
+            self.requests_of_imports.clone_from(&cx.kernel.world.unmet_requests);
+        }
         cx.note(|| format!("{event}: the times of stalls count from here"));
         timeline.begin(cx);
     }
@@ -147,24 +157,23 @@ impl Lifecycle for TestRun {
     }
 
     fn examine(&mut self, run: RecordedRun<'_>) {
-        let RecordedRun { plan, supervisor, kernel, jobs, failure } = run;
+        let RecordedRun { plan, supervisor, kernel, jobs, mut failure } = run;
         for choice in varied_in(plan).filter(|it| has_had_effect(*it, &kernel.world.observations)) {
             self.findings.varied.note(choice);
         }
         let of_start = [Choice::Date, Choice::TimeZone].into_iter();
         let asked_for = of_start.filter(|it| has_had_effect(*it, &kernel.world.observations));
         self.findings.asked_for.extend(asked_for.filter(|it| !self.test.left_out.contains(it)));
-        // By these the diagnosis tells a test that cannot run here from one that always fails.
-        for request in &kernel.world.unmet_requests {
-            self.findings.obstacles.note(match request.kind {
-                RequestKind::Host => Obstacle::OutsideNetwork,
-                RequestKind::Call => Obstacle::UnsimulatedCall,
-            });
-        }
-        if let Some(failure) = failure.filter(|it| it.violation == TEST_HANGS)
-            && let Some(test) = hang::examine(plan, supervisor, kernel, &jobs.kept_output, failure)
+        let output = &jobs.kept_output;
+        if let Some(hang) = failure.as_mut().filter(|it| it.violation == TEST_HANGS)
+            && let Some(test) = hang::examine(plan, supervisor, kernel, output, hang)
         {
             self.findings.failed_tests.note(test);
+        }
+        // By these the diagnosis tells a test that cannot run here from one that always fails.
+        let of_imports = &self.requests_of_imports;
+        for obstacle in obstacles::of_run(plan, kernel, output, failure.as_deref(), of_imports) {
+            self.findings.obstacles.note(obstacle);
         }
     }
 

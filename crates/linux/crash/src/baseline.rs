@@ -259,7 +259,7 @@ impl Lifecycle for PlainRun {
         schedule_poll(cx);
         match self.command().poll(cx) {
             Progress::Running => {}
-            Progress::Overdue => self.command().kill(cx),
+            Progress::Overdue => self.command().end_hang(cx),
             Progress::Gone => self.advance(cx)?,
         }
         Ok(())

@@ -14,6 +14,7 @@
 //! | `known_passes` | spares the user's check the files that it has passed already |
 //! | `restoration` | puts a suspect file back, to see whether the check then passes |
 //! | `running_command` | watches one command until it ends or hangs |
+//! | `hang` | says where it then waits |
 //! | `report` | names the mistake, and shows the operations around the fault |
 //! | `findings` | what a run tells its sweep |
 //! | `check` | decides whether the user's data is harmed |
@@ -68,6 +69,8 @@ mod file_systems;
 mod findings;
 mod front_end;
 mod grid;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod hang;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod known_passes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

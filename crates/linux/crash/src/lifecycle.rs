@@ -229,7 +229,7 @@ impl DisturbedRun {
             return self.limit_command(cx);
         }
         cx.note(|| "the command hangs, and is killed".to_owned());
-        self.command().kill(cx);
+        self.command().end_hang(cx);
         Ok(())
     }
 

@@ -15,6 +15,7 @@ use quorate_run_core::simulation::{
 };
 
 use super::check::{Ending, Observation};
+use super::hang::Hang;
 
 pub(super) const MACHINE: NodeId = NodeId(0);
 /// A busy command takes 5,000 steps in this time.
@@ -97,6 +98,7 @@ pub(super) struct RunningCommand {
     /// That of its first process.
     status: Option<ExitStatus>,
     is_gone: bool,
+    hang: Hang,
     /// The names of the processes that have outlived it for too long.
     pub(super) killed_programs: BTreeSet<String>,
 }
@@ -156,6 +158,7 @@ impl RunningCommand {
             deadline: Cost::so_far(cx).plus(limit),
             status: None,
             is_gone: false,
+            hang: Hang::default(),
             killed_programs: BTreeSet::new(),
         })
     }
@@ -173,8 +176,14 @@ impl RunningCommand {
         self.is_gone = true;
     }
 
+    /// Notes where it waits, and kills it.
+    pub(super) fn end_hang(&mut self, cx: &mut Context<'_>) {
+        self.hang = Hang::of(&cx.living_processes());
+        self.kill(cx);
+    }
+
     /// The next poll finds it gone.
-    pub(super) fn kill(&mut self, cx: &mut Context<'_>) {
+    fn kill(&mut self, cx: &mut Context<'_>) {
         cx.kill_job(self.job);
         self.note_end(None);
     }
@@ -204,7 +213,12 @@ impl RunningCommand {
         let on_stderr = cx.jobs.lines_on_stderr.range(self.first_line..);
         let lines_on_stderr = on_stderr.map(|position| position - self.first_line).collect();
         Observation {
-            ending: Ending { status: self.status, output, lines_on_stderr },
+            ending: Ending {
+                status: self.status,
+                output,
+                lines_on_stderr,
+                hang: self.hang.clone(),
+            },
             looked_up: cx.kernel.world.observations.paths.clone().unwrap_or_default(),
             files: cx.kernel.changed_files(MACHINE),
         }

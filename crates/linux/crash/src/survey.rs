@@ -46,4 +46,6 @@ pub struct Demands {
     pub old_lines: usize,
     /// The changes that count once the command has printed them.
     pub acknowledgements: usize,
+    /// Whether it prints a further change only before it touches the file of that name.
+    pub has_announcements: bool,
 }

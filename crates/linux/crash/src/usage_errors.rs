@@ -8,6 +8,7 @@ use quorate_run_core::failures::early_exit::LastLines;
 use quorate_run_core::simulation::Context;
 
 use super::check::Ending;
+use super::report::stack_lines;
 
 /// The exit codes by which a POSIX shell says that it could not start a program.
 const NOT_EXECUTABLE: i32 = 126;
@@ -86,7 +87,13 @@ fn describe(subject: &str, ending: &Ending, needs: &UnmetNeeds) -> String {
     let end = ending.status.map_or("does not end".to_owned(), |it| format!("ends with {it}"));
     let mut output = LastLines::default();
     ending.output.iter().for_each(|line| output.push(line));
-    format!("without any fault, {subject} {end}{}{}", needs.lines(), output.quoted())
+    let stacks = String::from_iter(stack_lines(&ending.hang.stacks).map(|it| format!("\n{it}")));
+    format!(
+        "without any fault, {subject} {end}{}{}{}",
+        printable(&stacks),
+        needs.lines(),
+        output.quoted()
+    )
 }
 
 fn remedy(ending: &Ending, needs: &UnmetNeeds) -> Option<&'static str> {

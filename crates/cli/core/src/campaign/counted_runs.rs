@@ -98,22 +98,22 @@ pub fn known_failure_lines(total: &Tally) -> Vec<String> {
 
 /// One warning about the known failures that have not occurred, and one about the SDKs' errors.
 pub fn mark_warnings(total: &Tally) -> Vec<String> {
+    unseen_failures(total).into_iter().chain(sdk_errors(total)).collect()
+}
+
+fn unseen_failures(total: &Tally) -> Option<String> {
     let missing = total.marks_of(MarkKind::KnownFailure).into_iter().filter(|(_, runs)| *runs == 0);
     let missing = missing.filter(|(name, _)| !doubt::has_name(name));
     let missing = Vec::from_iter(missing.map(|(name, _)| format!("\"{}\"", printable(name))));
+    (!missing.is_empty())
+        .then(|| format!("known, but never seen (fixed, rare or misspelt): {}", missing.join(", ")))
+}
+
+/// The second of the [`mark_warnings`].
+pub fn sdk_errors(total: &Tally) -> Option<String> {
     let errors = total.marks_of(MarkKind::SdkError).into_iter();
     let errors =
         errors.map(|(error, runs)| format!("{} ({})", printable(error), plural(runs, "run")));
     let errors = Vec::from_iter(errors);
-    let mut warnings = Vec::new();
-    if !missing.is_empty() {
-        warnings.push(format!(
-            "known, but never seen (fixed, rare or misspelt): {}",
-            missing.join(", ")
-        ));
-    }
-    if !errors.is_empty() {
-        warnings.push(format!("an SDK has failed: {}", errors.join("; ")));
-    }
-    warnings
+    (!errors.is_empty()).then(|| format!("an SDK has failed: {}", errors.join("; ")))
 }

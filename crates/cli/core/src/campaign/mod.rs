@@ -46,7 +46,9 @@ use quorate_engine::campaign::{
 };
 
 pub use self::assurance::{assurance_rows, qualified_pass};
-pub use self::counted_runs::{SummaryList, known_failure_lines, mark_warnings, unmet_requests};
+pub use self::counted_runs::{
+    SummaryList, known_failure_lines, mark_warnings, sdk_errors, unmet_requests,
+};
 use self::coverage::Covered;
 pub use self::findings::CampaignFindings;
 use self::live_reporting::{Campaign, Observer, Sharing};

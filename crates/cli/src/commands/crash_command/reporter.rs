@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_base::advice::Setting;
 use quorate_base::counts::plural;
 use quorate_base::units::RoundedNanos;
 use quorate_base::user_text::{printable, shell_path};
@@ -11,7 +12,7 @@ use quorate_cli_core::campaign::grid::{Grid, RunResult};
 use quorate_cli_core::campaign::junit::{self, Element, Problem, Suite};
 use quorate_cli_core::campaign::{
     CampaignFindings, CommandFacts, Reporter, assurance_rows, known_failure_lines, mark_warnings,
-    unmet_requests,
+    sdk_errors, unmet_requests,
 };
 use quorate_cli_core::output::Paint;
 use quorate_engine::Seed;
@@ -110,8 +111,12 @@ impl Reporter<Cluster> for CrashReporter<'_> {
             }
             text += &self.rows("page", [shell_path(self.page)]);
         }
-        text +=
-            &self.rows("warning", mark_warnings(&total).into_iter().chain(conclusion.warning()));
+        // A test's sweep is one of many, and may lack the case or the fault of a known failure.
+        let is_whole =
+            Setting::KNOWN_FAILURE.is_flag() && total.seeds >= self.sweep.pairs().len() as u64;
+        let warnings =
+            if is_whole { mark_warnings(&total) } else { Vec::from_iter(sdk_errors(&total)) };
+        text += &self.rows("warning", warnings.into_iter().chain(conclusion.warning()));
         text += &self.rows("next", resume.map(|command| format!("to continue: {command}")));
         text + &conclusion.verdict_line(self.paint)
     }

@@ -3,7 +3,7 @@
 use quorate_testing::{need_programs, require};
 use serde_json::json;
 
-use super::fixture::{ATOMIC, IN_PLACE, crash, project, results};
+use super::fixture::{ATOMIC, IN_PLACE, UNJUDGED, crash, project, results};
 
 const SAVE: &str = "set -e; save() { cat > t; sync t; mv t data; }";
 
@@ -121,18 +121,22 @@ fn the_reader_gets_no_terminal_even_if_the_command_does() {
 }
 
 #[test]
-fn a_line_that_names_a_file_before_its_first_operation_only_announces_it() {
-    let flags = ["--faults", "power-loss", "--read", "ls copies"];
+fn a_line_that_names_a_file_before_its_first_operation_leaves_its_loss_undecided() {
     let copy = "cp data copies/$name";
-    for (steps, acknowledges) in
-        [(format!("echo $name; {copy}"), false), (format!("{copy}; echo $name"), true)]
-    {
+    for (steps, exit_code) in [
+        (format!("echo $name; {copy}"), 3),
+        (format!("{copy}; echo $name"), 1),
+        (format!("echo $name; {copy}; sync copies/$name copies; echo saved $name"), 0),
+    ] {
         let folder = require!(project(&format!("for name in fig kiwi; do {steps}; done")));
         folder.write("copies/old", "old\n");
-        let flags = [&flags[..], &["--known-failure=unjudged"]].concat();
-        let found = crash(&folder, &flags);
-        let has_demand = found.stdout.contains("although the command had printed");
-        assert_eq!(has_demand, acknowledges, "{found}");
+        let flags = ["--faults", "power-loss", "--read", "ls copies"];
+        let found = results(&folder, &flags, exit_code);
+        if exit_code == 3 {
+            assert_eq!(found.summary["unjudged_files"], json!(["copies/fig", "copies/kiwi"]));
+            assert!(found.assurance("judged", "missing").contains("a promise"), "{found:?}");
+            results(&folder, &[&flags[..], &[UNJUDGED]].concat(), 0);
+        }
     }
 }
 

@@ -214,6 +214,38 @@ fn a_mode_a_link_or_a_folder_that_a_kill_takes_for_good_is_a_failure() {
 }
 
 #[test]
+fn a_step_that_a_second_run_never_makes_up_for_is_no_pass() {
+    let once = |step: &str| format!("set -e; [ ! -d begun ] || exit 0; mkdir begun; {step}");
+    let save = "cp data t; echo new >> t; sync t";
+    let late_mode = format!("set -e; mode=$(stat -c %a data); {save}; chmod 600 t; mv t data");
+    let relink = "set -e; to=$(readlink now) || exit 0; rm now; ln -s ./$to now";
+    for (script, fault, exit_code, name) in [
+        (once("ln -s data new"), "kill", 1, Some("lost-link")),
+        (once("mkdir spool"), "kill", 1, Some("lost-folder")),
+        (once("ln -s data new"), "power-loss", 3, None),
+        (once("ln -s data .new"), "kill", 3, None),
+        (once("ln data copy"), "kill", 3, None),
+        (once("chmod 600 data"), "kill", 3, None),
+        (once("ln -sfn begun now"), "kill", 3, None),
+        ("mkdir -p begun; ln -sfn data new".to_owned(), "kill,power-loss", 0, None),
+        ("mkdir -p begun; ln -s data $(date +%s.%N)".to_owned(), "kill,power-loss", 0, None),
+        (format!("{late_mode}; chmod $mode data"), "power-loss", 1, Some("wrong-mode")),
+        (format!("{late_mode}; sync .; chmod $mode data"), "io-error", 1, Some("wrong-mode")),
+        (format!("{late_mode}; chmod $mode data || true"), "io-error", 0, None),
+        (relink.to_owned(), "power-loss", 1, Some("lost-link")),
+        (relink.to_owned(), "io-error", 1, Some("lost-link")),
+        (format!("mkdir begun || exit; {relink}"), "kill", 3, None),
+    ] {
+        let folder = require!(project(&script));
+        std::os::unix::fs::symlink("data", folder.join("now")).unwrap();
+        let run = crash(&folder, &["--faults", fault, "--format", "json"]);
+        let first = &run.json_lines()[0]["report"];
+        assert_eq!(first["known_failure"].as_str(), name, "{script}\n{run}");
+        run.expect_code(exit_code);
+    }
+}
+
+#[test]
 fn text_that_a_second_run_loses_counts_at_the_end_of_a_large_file() {
     let recover = "[ ! -e mark ] || { head -n -1 data > t; mv t data; }";
     let folder = require!(project(&format!(

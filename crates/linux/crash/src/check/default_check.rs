@@ -6,7 +6,8 @@
 //!
 //! # Limits
 //!
-//! The check prefers a miss to a false alarm, and always accepts the old state.
+//! The check prefers a miss to a false alarm, and always accepts the old state of all files
+//! together.
 //!
 //! - A file that is updated in place is reported only if it is plainly torn, or if the command no
 //!   longer works.
@@ -37,6 +38,7 @@ use super::finding::{CheckStep, Finding, FindingKind, Pass, SecondRun, Verdict};
 use super::reference::{Observation, Reference};
 use super::removed_file::{self, Removal};
 use super::retries::Retries;
+use super::skipped_steps::{self, Cause};
 use super::{is_error, second_run, undone_metadata, undone_work};
 use crate::grid::PlainFault;
 
@@ -60,7 +62,7 @@ pub(crate) struct DefaultCheck {
 
 #[derive(Clone)]
 struct Suspects {
-    fault: PointFault,
+    cause: Cause,
     damaged: VecDeque<(PathBuf, Damage)>,
     examined_files: usize,
     /// The damaged files about which the last attempt has decided nothing.
@@ -119,7 +121,9 @@ impl DefaultCheck {
         {
             return CheckStep::Failed(finding);
         }
-        let mut suspects = Suspects::among(files, self.fault, pass);
+        let is_error_of_chmod = self.error.as_ref().is_some_and(|it| it.is_of_chmod);
+        let cause = Cause { fault: self.fault, is_error_of_chmod };
+        let mut suspects = Suspects::among(files, cause, pass);
         let step = if !suspects.damaged.is_empty() || suspects.removal.is_some() {
             // Stored failures rely on nothing coming before this run.
             CheckStep::Run(reference.command.clone())
@@ -141,7 +145,7 @@ impl DefaultCheck {
 }
 
 impl Suspects {
-    fn among(files: Comparison<'_>, fault: PointFault, mut pass: Pass) -> Suspects {
+    fn among(files: Comparison<'_>, cause: Cause, mut pass: Pass) -> Suspects {
         let reference = files.reference;
         let backups = LazyCell::new(|| Backups::new(files));
         let others = OtherFiles {
@@ -171,7 +175,7 @@ impl Suspects {
         Suspects {
             is_old_state: !files.found.ending.is_success()
                 && files.found.files.paths().all(is_as_before),
-            fault,
+            cause,
             damaged: damaged.into(),
             examined_files: 0,
             still_damaged: VecDeque::new(),
@@ -197,7 +201,10 @@ impl Suspects {
         } else if files.reference.has_worked(second_run) {
             self.judge_success(files, second_run).map(CheckStep::Failed)
         } else {
-            self.judge_failure(files, second_run)
+            self.judge_failure(files, second_run).or_else(|| {
+                skipped_steps::find(files, second_run, self.cause, &mut self.pass)
+                    .map(CheckStep::Failed)
+            })
         };
         step.unwrap_or_else(|| CheckStep::Passed(self.conclude(files.reference, second_run)))
     }
@@ -241,20 +248,12 @@ impl Suspects {
             return Some(Finding::new(FindingKind::LostInSecondRun, vec![harmed], None));
         }
         self.pass.undecided.extend(second_run::files_left_behind(files, second_run));
-        // Hardly any installer or compiler syncs what it can make again, and nobody expects it to.
-        if self.fault == PointFault::PowerLoss {
-            return None;
+        if let Some(finding) = skipped_steps::find(files, second_run, self.cause, &mut self.pass) {
+            return Some(finding);
         }
-        // A program may ignore an error of `chmod`, since some file systems have no modes.
-        if !is_error(self.fault)
-            && let Some((lost, path)) = second_run::lost_metadata(files, second_run)
-        {
-            let finding = Finding::new(
-                FindingKind::LostMetadata,
-                vec![files.harmed(path)],
-                Some(&second_run.ending),
-            );
-            return Some(Finding { metadata: Some(lost), ..finding });
+        // Hardly any installer or compiler syncs what it can make again, and nobody expects it to.
+        if self.cause.fault == PointFault::PowerLoss {
+            return None;
         }
         let mut unknown = self.unknown.iter();
         let path = unknown.find(|path| second_run::trusts_fragment(files, path, second_run))?;

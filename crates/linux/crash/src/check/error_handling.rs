@@ -15,6 +15,7 @@ pub(super) struct ErrorHandling {
     /// The file that it has kept after a failed sync. Linux never writes those pages again, not even
     /// at a further sync, although the cache may still show them.
     pub(super) unsynced: Option<PathBuf>,
+    pub(super) is_of_chmod: bool,
 }
 
 impl ErrorHandling {
@@ -28,6 +29,7 @@ impl ErrorHandling {
         ErrorHandling {
             fallbacks: unusual.map(|it| it.path.clone()).collect(),
             unsynced: final_name(error, &later).filter(|_| is_first_sync_of_data(error, &earlier)),
+            is_of_chmod: error.kind == ChangeMode,
         }
     }
 }

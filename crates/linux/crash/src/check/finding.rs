@@ -8,6 +8,7 @@ use quorate_linux::changed_files::FileBytes;
 use quorate_linux::kernel::ExitStatus;
 
 use crate::grid::PlainFault;
+use crate::hang::Hang;
 use crate::wrong_line::WrongLine;
 
 pub(crate) enum CheckStep {
@@ -22,6 +23,7 @@ pub(crate) enum CheckStep {
 /// What the default check makes of one suspect file.
 #[derive(PartialEq, Eq)]
 pub(super) enum Verdict {
+    /// It is sound, at least after the second run.
     Repaired,
     Undecided,
     Lost,
@@ -36,6 +38,8 @@ pub(crate) struct Ending {
     pub(crate) output: Vec<String>,
     /// The positions of those on standard error.
     pub(crate) lines_on_stderr: BTreeSet<usize>,
+    /// It is empty unless the command hangs.
+    pub(crate) hang: Hang,
 }
 
 impl Ending {
@@ -90,8 +94,6 @@ pub(crate) struct Finding {
     pub(crate) ending: Option<Ending>,
     /// What is wrong with the reader's output.
     pub(crate) lines: Vec<WrongLine>,
-    /// What the file of a [`FindingKind::LostMetadata`] has lost.
-    pub(crate) metadata: Option<Metadata>,
 }
 
 impl Finding {
@@ -100,11 +102,11 @@ impl Finding {
         files: Vec<HarmedFile>,
         ending: Option<&Ending>,
     ) -> Finding {
-        Finding { kind, files, ending: ending.cloned(), lines: Vec::new(), metadata: None }
+        Finding { kind, files, ending: ending.cloned(), lines: Vec::new() }
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum FindingKind {
     /// A file's data is gone, and a second run does not bring it back.
     DataLost,
@@ -112,8 +114,8 @@ pub(crate) enum FindingKind {
     WorkNotDone(Undone),
     /// The fault has left a file's data whole, and the second run has destroyed them.
     LostInSecondRun,
-    /// A kill has come between two steps, and a second run does not make up for the later one.
-    LostMetadata,
+    /// The fault has come between two steps, and a second run does not make up for the later one.
+    LostMetadata(Metadata),
     /// The second run fails, as the command never does without a fault.
     NoLongerWorks,
     ReaderFails,

@@ -11,6 +11,7 @@
 //! | `control`, `blind_spots` | Could these two have failed, and what have they not looked at? |
 //! | `default_check` | Which files are suspect, and does the command have to run again? |
 //! | `second_run` | Does it still work then, and does that run do harm? |
+//! | `skipped_steps` | Does it make up for all that the fault has prevented? |
 //! | `retries` | Is only a lock in its way? |
 //! | `undone_work`, `undone_metadata` | Has a command that exited with 0 done its work? |
 //! | `error_handling` | What has it done about its error? |
@@ -38,6 +39,7 @@ mod reference;
 mod removed_file;
 mod retries;
 mod second_run;
+mod skipped_steps;
 mod undone_metadata;
 mod undone_work;
 mod user_check;

@@ -1,5 +1,7 @@
 //! Judges the files by what the command of `--read` shows of them.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_linux::fault_points::PointFault;
@@ -26,8 +28,8 @@ enum Stage {
     Start,
     /// With what the fault has left.
     Reading(Box<(Observation, Retries)>),
-    /// The reader cannot decide, so the default check does.
-    Fallback,
+    /// The reader cannot decide, so the default check does. These files stay undecided in any case.
+    Fallback(BTreeSet<PathBuf>),
 }
 
 impl ReaderCheck {
@@ -51,7 +53,9 @@ impl ReaderCheck {
                 return step;
             }
             Stage::Reading(state) => &mut **state,
-            Stage::Fallback => return self.fallback.advance(observed),
+            Stage::Fallback(doubtful) => {
+                return with_undecided(self.fallback.advance(observed), doubtful);
+            }
         };
         if let Some(attempt) = retries.after_preparation() {
             return attempt;
@@ -78,12 +82,21 @@ impl ReaderCheck {
                 ..Finding::new(kind, Vec::new(), Some(shown))
             });
         }
+        let doubtful = self.reading.doubtful_files(shown, &found.ending);
         if has_worked && self.reading.is_familiar(shown) {
             let pass = blind_spots::find(Comparison { reference, found }, &observed);
-            return CheckStep::Passed(Pass { stale_locks: retries.removed_locks(), ..pass });
+            let pass = Pass { stale_locks: retries.removed_locks(), ..pass };
+            return with_undecided(CheckStep::Passed(pass), &doubtful);
         }
-        let found = found.clone();
-        self.stage = Stage::Fallback;
-        self.fallback.advance(found)
+        let step = with_undecided(self.fallback.advance(found.clone()), &doubtful);
+        self.stage = Stage::Fallback(doubtful);
+        step
     }
+}
+
+fn with_undecided(mut step: CheckStep, files: &BTreeSet<PathBuf>) -> CheckStep {
+    if let CheckStep::Passed(pass) = &mut step {
+        pass.undecided.extend(files.iter().cloned());
+    }
+    step
 }

@@ -3,10 +3,12 @@
 //! It knows no format. A line is a record, and a word that only one line has is that record's key.
 //!
 //! Lines that vary with the time do not count. If the command prints a key several times, the last
-//! one acknowledges the change. But a line that names a file before any operation on that file only
-//! announces the work, as those of `cp -v` do.
+//! one acknowledges the change. A line that names a file before any operation on that file may only
+//! announce the work, as those of `cp -v` do, or be a promise that comes too early. No run can tell
+//! these apart, so one that lacks such a change is undecided.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use super::finding::Ending;
 use super::reference::{Experiment, Reference, shell_command};
@@ -39,6 +41,8 @@ struct Acknowledgement {
     /// The reader's line that it is about.
     line: String,
     change: Change,
+    /// The file that the printed line names before the command touches it.
+    announced_file: Option<PathBuf>,
 }
 
 enum Change {
@@ -62,8 +66,10 @@ impl Reading {
         let printed = &reference.once.end.ending;
         let varied = varied.as_ref().unwrap_or(after);
         let mut reading = Reading::of_runs(words, before.as_ref(), after, varied, printed);
-        let announced = announced_names(reference);
-        reading.acknowledgements.retain(|it| !announced.contains(it.key.as_str()));
+        let announced = announced_files(reference);
+        for it in &mut reading.acknowledgements {
+            it.announced_file = announced.get(it.key.as_str()).map(|path| path.to_path_buf());
+        }
         reading
     }
 
@@ -101,10 +107,13 @@ impl Reading {
     }
 
     pub(crate) fn demands(&self) -> Demands {
-        let lines = BTreeSet::from_iter(self.acknowledgements.iter().map(|it| &it.printed));
+        let (announced, certain): (Vec<_>, Vec<_>) =
+            self.acknowledgements.iter().partition(|it| it.announced_file.is_some());
+        let lines = BTreeSet::from_iter(certain.iter().map(|it| &it.printed));
         Demands {
             old_lines: total(&self.before).min(self.lines_after),
             acknowledgements: lines.len(),
+            has_announcements: !announced.is_empty(),
         }
     }
 
@@ -116,7 +125,7 @@ impl Reading {
         command: &Ending,
         is_complete: bool,
     ) -> Vec<WrongLine> {
-        let shown = if reader.is_success() { lines_of(reader) } else { Lines::new() };
+        let shown = shown_by(reader);
         let shown_words = word_counts(&shown);
         let kept = common(&self.before, &self.after);
         let due = if is_complete { &self.after } else { &kept };
@@ -128,15 +137,8 @@ impl Reading {
         if lacking.is_empty() && total(&shown) < total(&self.before).min(self.lines_after) {
             lacking.extend(missing(&self.before, &shown));
         }
-        let printed = lines_of(command);
-        let broken = self.acknowledgements.iter().filter(|it| {
-            printed.get(&it.printed) >= Some(&it.times)
-                && match &it.change {
-                    Change::Added(word) => !shown_words.contains_key(word.as_str()),
-                    Change::Overwritten => !shown.contains_key(&it.line),
-                    Change::Removed => shown.contains_key(&it.line),
-                }
-        });
+        let unkept = self.unkept(&shown, command).into_iter();
+        let broken = unkept.filter(|it| it.announced_file.is_none());
         let mut wrong = Vec::from_iter(lacking.iter().map(|line| WrongLine::missing(line)));
         wrong.extend(broken.filter(|it| !lacking.contains(&it.line)).map(|it| WrongLine {
             line: it.line.clone(),
@@ -145,6 +147,26 @@ impl Reading {
         }));
         wrong.dedup_by(|next, previous| next.line == previous.line);
         wrong
+    }
+
+    /// The files that the `command` has named ahead of their changes, which the `reader` lacks.
+    pub(super) fn doubtful_files(&self, reader: &Ending, command: &Ending) -> BTreeSet<PathBuf> {
+        let unkept = self.unkept(&shown_by(reader), command);
+        unkept.into_iter().filter_map(|it| it.announced_file.clone()).collect()
+    }
+
+    /// The changes that the `command` has printed, and that are not `shown`.
+    fn unkept(&self, shown: &Lines, command: &Ending) -> Vec<&Acknowledgement> {
+        let printed = lines_of(command);
+        let shown_words = word_counts(shown);
+        Vec::from_iter(self.acknowledgements.iter().filter(|it| {
+            printed.get(&it.printed) >= Some(&it.times)
+                && match &it.change {
+                    Change::Added(word) => !shown_words.contains_key(word.as_str()),
+                    Change::Overwritten => !shown.contains_key(&it.line),
+                    Change::Removed => shown.contains_key(&it.line),
+                }
+        }))
     }
 
     /// Whether each line that a reader shows is one of those before or after the command. Any other
@@ -176,17 +198,17 @@ fn acknowledgements(
     Vec::from_iter(changes.filter_map(|(key, line, change)| {
         let (printed, times) = *last_mentions.get(key)?;
         let [key, printed, line] = [key, printed, line].map(str::to_owned);
-        Some(Acknowledgement { key, printed, times, line, change })
+        Some(Acknowledgement { key, printed, times, line, change, announced_file: None })
     }))
 }
 
 /// The words of the files' names that the command prints for the last time as a part of such a name,
-/// and before it touches any of those files.
-fn announced_names(reference: &Reference) -> BTreeSet<&str> {
+/// and before it touches any of those files. Each has the first of them.
+fn announced_files(reference: &Reference) -> BTreeMap<&str, &Path> {
     let mut first_uses = BTreeMap::new();
     for path in reference.once.history.paths() {
         let name = path.file_name().and_then(|it| it.to_str()).unwrap_or_default();
-        let first = (reference.once.history.of(path).printed_before, name);
+        let first = (reference.once.history.of(path).printed_before, name, path);
         for word in words_of(name) {
             first_uses.entry(word).and_modify(|it| *it = first.min(*it)).or_insert(first);
         }
@@ -197,10 +219,10 @@ fn announced_names(reference: &Reference) -> BTreeSet<&str> {
         end += line.len() + 1;
         last_mentions.extend(words_of(line).map(|word| (word, (end, line))));
     }
-    first_uses.retain(|word, (printed, name)| {
+    first_uses.retain(|word, (printed, name, _)| {
         last_mentions.get(word).is_some_and(|(end, line)| end <= printed && line.contains(*name))
     });
-    first_uses.into_keys().collect()
+    first_uses.into_iter().map(|(word, (.., path))| (word, path)).collect()
 }
 
 /// Each change with its key and its line.
@@ -233,6 +255,10 @@ fn keyed_changes<'a>(
         changes.extend(key.map(|key| (key, line.as_str(), Change::Removed)));
     }
     changes
+}
+
+fn shown_by(reader: &Ending) -> Lines {
+    if reader.is_success() { lines_of(reader) } else { Lines::new() }
 }
 
 fn lines_of(ending: &Ending) -> Lines {

@@ -11,11 +11,9 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_linux::changed_files::{FileKind, FileVersion};
-
 use super::comparison::{Comparison, Versions};
 use super::damaged_file::{is_rebuilt, is_restored, judge_text};
-use super::finding::{Metadata, Pass, Verdict};
+use super::finding::{Pass, Verdict};
 use super::reference::Observation;
 
 /// Each takes a run of the command.
@@ -29,75 +27,44 @@ pub(super) fn destroyed_file<'a>(
     pass: &mut Pass,
 ) -> Option<&'a Path> {
     let reference = files.reference;
-    let later = Comparison { reference, found: second_run };
     let changed = second_run
         .files
         .paths()
         .filter(|path| reference.keeps_data_in(path) && !is_restored(reference, path, second_run));
-    let mut examined_files = 0;
+    let mut runs_left = MAX_EXAMINED_FILES;
     for path in changed {
-        let (left, found) = (second_run.at(path), files.found.at(path));
-        let is_suspect =
-            later.versions(path).lacks_kept_text() && !files.versions(path).lacks_kept_text();
-        if is_suspect && examined_files < MAX_EXAMINED_FILES {
-            examined_files += 1;
-            if judge_text(later, path, second_run) != Some(Verdict::Lost) {
-                continue;
-            } else if !is_rebuilt(files, path, second_run) {
-                return Some(path);
-            }
-            // Only the user knows whether what each recovery drops is an index or data.
-            pass.undecided.insert(path.to_owned());
-        } else if is_suspect
-            || left.is_text() && !left.is_fully_examined() && !left.starts_with(&found)
-        {
-            pass.undecided.insert(path.to_owned());
+        match judge_changed_file(files, path, second_run, &mut runs_left) {
+            Verdict::Repaired => {}
+            Verdict::Undecided => _ = pass.undecided.insert(path.to_owned()),
+            Verdict::Lost => return Some(path),
         }
     }
     None
 }
 
-/// A path that has lost something between two steps of the command, and that a second run leaves so.
-pub(super) fn lost_metadata<'a>(
-    files: Comparison<'a>,
+fn judge_changed_file(
+    files: Comparison<'_>,
+    path: &Path,
     second_run: &Observation,
-) -> Option<(Metadata, &'a Path)> {
-    let reference = files.reference;
-    let expected = &reference.once.end.files;
-    files.found.files.paths().filter(|path| !reference.is_incidental(path)).find_map(|path| {
-        let (before, after) = (expected.original(path), expected.get(path)?);
-        let harm = |run: &Observation| lost_between(before.as_ref(), &after, run.files.get(path));
-        let lost = harm(files.found)?;
-        let has_same_harm = |run: &Observation| harm(run).as_ref() == Some(&lost);
-        let is_lost = has_same_harm(second_run)
-            && reference.twice().is_some_and(|run| !has_same_harm(&run.end));
-        is_lost.then_some((lost, path))
-    })
-}
-
-/// What a path that is `left` so has neither as `before` the command, nor as `after` it.
-fn lost_between(
-    before: Option<&FileVersion>,
-    after: &FileVersion,
-    left: Option<FileVersion>,
-) -> Option<Metadata> {
-    let Some(left) = left else {
-        return match (&before?.kind, &after.kind) {
-            (FileKind::Link(_), FileKind::Link(_)) => Some(Metadata::Link),
-            (FileKind::Folder, FileKind::Folder) => Some(Metadata::Folder),
-            _ => None,
-        };
-    };
-    if left == *after || before == Some(&left) {
-        return None;
+    runs_left: &mut usize,
+) -> Verdict {
+    let later = Comparison { found: second_run, ..files };
+    if !later.versions(path).lacks_kept_text() || files.versions(path).lacks_kept_text() {
+        let left = second_run.at(path);
+        let may_hide_loss =
+            left.is_text() && !left.is_fully_examined() && !left.starts_with(&files.found.at(path));
+        return if may_hide_loss { Verdict::Undecided } else { Verdict::Repaired };
     }
-    if let (FileKind::Link(found), FileKind::Link(expected)) = (&left.kind, &after.kind) {
-        return Some(Metadata::Target { found: found.clone(), expected: expected.clone() });
+    if *runs_left == 0 {
+        return Verdict::Undecided;
     }
-    // A new file that is unfinished is judged by its contents.
-    let has_no_sound_mode = before.map_or(left.kind == after.kind, |it| it.mode != left.mode);
-    let mode = Metadata::Mode { found: left.mode, expected: after.mode };
-    (has_no_sound_mode && left.mode != after.mode).then_some(mode)
+    *runs_left -= 1;
+    match judge_text(later, path, second_run) {
+        // Only the user knows whether what each recovery drops is an index or data.
+        Some(Verdict::Lost) if is_rebuilt(files, path, second_run) => Verdict::Undecided,
+        Some(Verdict::Lost) => Verdict::Lost,
+        _ => Verdict::Repaired,
+    }
 }
 
 /// The files that a fault has left old beside new ones, unless the second run has made them all as

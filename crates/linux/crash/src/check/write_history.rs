@@ -63,10 +63,10 @@ impl WriteHistory {
 
     fn add(&mut self, operation: &FileOperation) {
         let is_source_synced = operation.from.as_ref().is_some_and(|from| self.of(from).is_synced);
-        if let Some(from) = &operation.from {
-            self.0.entry(from.clone()).or_default().new_names.insert(operation.path.clone());
-        }
         let new = || PathHistory { printed_before: operation.printed_bytes, ..Default::default() };
+        if let Some(from) = &operation.from {
+            self.0.entry(from.clone()).or_insert_with(new).new_names.insert(operation.path.clone());
+        }
         let path = self.0.entry(operation.path.clone()).or_insert_with(new);
         match operation.kind {
             OperationKind::Create => path.is_rewritten = true,

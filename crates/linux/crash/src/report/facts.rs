@@ -28,6 +28,9 @@ pub struct FailureReport {
     pub(super) window: Vec<WindowEntry>,
     /// `None` if the command did not exit by itself.
     pub(super) exit_code: Option<i32>,
+    /// The innermost frames of its threads, if it hangs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) stacks: Vec<Vec<String>>,
     /// The harmed file, and then one that should have taken over its data.
     pub(super) files: Vec<FileStates>,
     /// The files that may have failed a check, if nothing singles one out.
@@ -102,6 +105,8 @@ pub(super) struct FileStates {
 pub(super) struct LaterCommand {
     pub(super) exit_code: Option<i32>,
     pub(super) hangs: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) stacks: Vec<Vec<String>>,
     /// Its last lines.
     pub(super) output: Vec<String>,
 }

@@ -28,6 +28,8 @@ pub(super) use self::analysis::{Evidence, has_met_fault};
 pub use self::facts::FailureReport;
 use self::facts::Source;
 pub(super) use self::power_loss::{FileSystemResult, PowerLossFacts};
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub(super) use self::text::stack_lines;
 use super::paths::shown_path;
 
 impl FailureReport {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use quorate_base::counts::plural;
 use quorate_base::user_text::{aligned, printable};
+use quorate_engine::trace::excerpt;
 use quorate_linux::fault_points::{OperationKind, PointFault};
 
 use super::facts::{Effect, FailureReport, FileStates, LaterCommand, WindowEntry};
@@ -13,6 +14,7 @@ use crate::wrong_line::WrongLine;
 
 /// A rename has two paths in its line.
 const MAX_PATH_CHARS: usize = 44;
+const MAX_FRAME_CHARS: usize = 160;
 const TEMPORARY_DISK_HINT: &str = "\
 In this run /tmp is on another disk, as on many machines, so a move from there is a copy.
 Create the temporary file in the folder of the one that it replaces.";
@@ -26,6 +28,10 @@ impl fmt::Display for FailureReport {
         let mut paragraphs = vec![vec![self.headline.clone()], self.window_lines()];
         paragraphs.extend(self.has_temporary_disk.then(|| vec![TEMPORARY_DISK_HINT.to_owned()]));
         paragraphs.extend(self.power_loss.iter().map(PowerLossFacts::lines));
+        if !self.stacks.is_empty() {
+            let title = "The command hangs.".to_owned();
+            paragraphs.push([title].into_iter().chain(stack_lines(&self.stacks)).collect());
+        }
         // Contents do not show what is wrong with a mode, a folder or a link.
         let differing =
             self.files.iter().filter(|it| it.found != it.expected || it.found != it.before);
@@ -175,7 +181,17 @@ fn command_lines(subject: &str, command: &LaterCommand) -> Vec<String> {
     };
     let stop = if command.output.is_empty() { '.' } else { ':' };
     let output = command.output.iter().map(|line| format!("  | {line}"));
-    [format!("{subject} {end}{stop}")].into_iter().chain(output).collect()
+    let details = output.chain(stack_lines(&command.stacks));
+    [format!("{subject} {end}{stop}")].into_iter().chain(details).collect()
+}
+
+/// The indented lines that follow a sentence about a hang.
+pub(crate) fn stack_lines(stacks: &[Vec<String>]) -> impl Iterator<Item = String> {
+    stacks.iter().enumerate().flat_map(|(position, stack)| {
+        let thread = if position == 0 { "It" } else { "Another thread" };
+        let frames = stack.iter().map(|frame| format!("    {}", excerpt(frame, MAX_FRAME_CHARS)));
+        [format!("  {thread} waits in:")].into_iter().chain(frames)
+    })
 }
 
 fn wrong_line(wrong: &WrongLine) -> Vec<String> {

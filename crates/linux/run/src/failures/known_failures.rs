@@ -80,9 +80,10 @@ impl FailureNames {
                     Entity::File(path) => Some(format!("{message}:{path}")),
                     _ => None,
                 }));
-                // A check may tell the failures apart that `quorate crash` cannot explain.
+                // A check may tell the failures apart that `quorate crash` cannot explain, and
+                // hangs are told apart by their places.
                 let kind = message.split_once(':').map(|(kind, _)| kind.to_owned());
-                names.exact.extend(kind.filter(|kind| kind == "unexplained"));
+                names.exact.extend(kind.filter(|kind| kind == "unexplained" || kind == "hang"));
                 names.add_exact(message.clone());
                 names.is_only_kind = false;
             }

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engine::campaign::MarkKind;
 use quorate_engine::trace::{Entity, Kind, TraceEvent};
 use quorate_engine::{Count, EventQueue, Nanos, NodeId, WorldTime};
+use quorate_frames::native::is_own_frame;
 use quorate_linux::kernel::{DiskVersions, JobId, Kernel};
 use quorate_linux::request_points::Route;
-use quorate_linux::supervisor::Supervisor;
+use quorate_linux::supervisor::{LivingProcess, Supervisor};
 use regex_lite::Regex;
 use serde_json::Value;
 
@@ -140,6 +141,15 @@ impl<'a> Context<'a> {
     /// Schedules an event. Those of one time come in the order of these calls.
     pub fn after(&mut self, time: Nanos, event: impl Into<ScheduledEvent>) {
         self.agenda.push(self.kernel.now().saturating_add(time), event.into());
+    }
+
+    /// The living processes, the oldest first, with those frames of their stacks that a report shows.
+    pub fn living_processes(&self) -> Vec<LivingProcess> {
+        let mut processes = self.supervisor.living_processes(self.kernel);
+        for thread in processes.iter_mut().flat_map(|it| &mut it.threads) {
+            thread.frames.retain(|frame| is_own_frame(frame));
+        }
+        processes
     }
 
     /// Kills a job. Its end is not reported.

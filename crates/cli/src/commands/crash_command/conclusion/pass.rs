@@ -59,7 +59,7 @@ fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
     if let passed @ 1.. = conclusion.pairs_with(RunResult::Passed).count() as u64 {
         let runs = plural(passed, "run");
         let text = match (survey.control, survey.demands, findings.working_second_runs) {
-            (_, Some(Demands { old_lines, acknowledgements }), _) => format!(
+            (_, Some(Demands { old_lines, acknowledgements, .. }), _) => format!(
                 "the reader kept {} and up to {} in {runs}",
                 plural(old_lines as u64, "old line"),
                 plural(acknowledgements as u64, "acknowledgement")
@@ -73,7 +73,9 @@ fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
         };
         assurance.add(Judged, Shown, text);
     }
-    if let Some(Demands { old_lines: 0, acknowledgements: 0 }) = survey.demands {
+    if let Some(Demands { old_lines: 0, acknowledgements: 0, has_announcements: false }) =
+        survey.demands
+    {
         let text = "the reader shows no old data, and the command prints no key of the new ones, so losing all would pass";
         assurance.add(Judged, Caveat, text);
     }
@@ -82,6 +84,10 @@ fn add_judged_runs(assurance: &mut Assurance, conclusion: &Conclusion<'_>) {
         let text = match survey.control {
             None => format!(
                 "{runs} unjudged: only --read or --check can tell whether a fault harms {files}"
+            ),
+            Some(_) if survey.demands.is_some_and(|it| it.has_announcements) => format!(
+                "{runs} unjudged: the reader cannot tell whether a fault harms {files}; the command \
+                 names a file before it touches it, and only --check can tell whether that is a promise"
             ),
             Some(_) => format!(
                 "{runs} unjudged: {} cannot tell whether a fault harms {files}",

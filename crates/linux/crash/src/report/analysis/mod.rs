@@ -36,6 +36,7 @@ const MAX_CHECK_LINES: usize = 8;
 const MAX_CHECK_CHARS: usize = 400;
 const NAME_PREFIX: &str = "quorate-failure:";
 const UNEXPLAINED: &str = "unexplained";
+const HANG: &str = "hang";
 /// An excerpt comes from this first part of a file. Stores reserve files that no memory could hold.
 const MAX_READ_BYTES: usize = 64 << 20;
 
@@ -59,7 +60,7 @@ impl FailureReport {
         let wrong_lines =
             finding.lines.iter().filter(|_| finding.kind == FindingKind::ReaderLacksData);
         FailureReport {
-            known_failure: name_of_failure(finding, culprit),
+            known_failure: name_of_failure(finding, culprit, evidence),
             headline: headline(finding, files, evidence),
             fault: evidence.fault,
             variant: evidence.variant,
@@ -69,6 +70,7 @@ impl FailureReport {
             safe_sequence: steps.map(|step| (*step).to_owned()).collect(),
             window: window::of(in_window, diagnosis.map(|it| it.operation), evidence),
             exit_code: evidence.found.ending.status.and_then(|status| status.code()),
+            stacks: evidence.found.ending.hang.stacks.clone(),
             files: files.iter().map(|file| states_of(file, evidence)).collect(),
             suspects: undecided.iter().map(|file| evidence.shown(&file.path)).collect(),
             check: later.clone().filter(|_| is_of_check),
@@ -130,22 +132,35 @@ fn suspects_of<'a>(finding: &Finding, evidence: &Evidence<'a>) -> Vec<Suspect<'a
             diagnosis =
                 error.map(|operation| Diagnosis { mistake: Mistake::IgnoredError, operation });
         }
-        FindingKind::LostMetadata => diagnosis = None,
+        FindingKind::LostMetadata(_) => diagnosis = None,
         FindingKind::WorkNotDone(_) | FindingKind::DataLost | FindingKind::LostInSecondRun => {}
     }
     vec![Suspect { files: finding.files.clone(), diagnosis }]
 }
 
 /// A check may name its failure. That name stands in for the diagnosis if the operations show none.
-fn name_of_failure(finding: &Finding, culprit: Option<&Suspect<'_>>) -> String {
-    if let Some(lost) = &finding.metadata {
+/// A hang is named by its place.
+fn name_of_failure(
+    finding: &Finding,
+    culprit: Option<&Suspect<'_>>,
+    evidence: &Evidence<'_>,
+) -> String {
+    if let FindingKind::LostMetadata(lost) = &finding.kind {
         return lost.name_of_failure().to_owned();
     }
+    let later_hang = finding.ending.as_ref().and_then(|it| it.hang.place());
     match (name_given_by(finding), name_of(culprit)) {
+        (Some(HANG), _) => match evidence.found.ending.hang.place() {
+            Some(place) => format!("{HANG}:{place}"),
+            None => HANG.to_owned(),
+        },
         (Some(given), own) if own == UNEXPLAINED || !given.starts_with(UNEXPLAINED) => {
             in_one_line(given)
         }
-        (_, own) => own,
+        (_, own) => match later_hang.filter(|_| own == UNEXPLAINED) {
+            Some(place) => format!("{UNEXPLAINED}:{HANG}:{place}"),
+            None => own,
+        },
     }
 }
 
@@ -176,7 +191,7 @@ fn is_left_over(file: &HarmedFile) -> bool {
 }
 
 fn headline(finding: &Finding, files: &[HarmedFile], evidence: &Evidence<'_>) -> String {
-    let kind = finding.kind;
+    let kind = &finding.kind;
     let given = name_given_by(finding).filter(|name| !name.starts_with(UNEXPLAINED));
     let reported = given.map(|name| format!("the check reports '{}'", in_one_line(name)));
     let fault = match evidence.fault {
@@ -192,7 +207,7 @@ fn headline(finding: &Finding, files: &[HarmedFile], evidence: &Evidence<'_>) ->
     };
     let when = if evidence.of_recovery().is_empty() { "" } else { " in the recovery" };
     let consequence = match kind {
-        FindingKind::DataLost | FindingKind::LostInSecondRun | FindingKind::LostMetadata => None,
+        FindingKind::DataLost | FindingKind::LostInSecondRun | FindingKind::LostMetadata(_) => None,
         FindingKind::NoLongerWorks => Some("the command no longer works"),
         FindingKind::ReaderFails => Some("the reader fails"),
         FindingKind::ReaderLacksData => Some("the reader misses data"),
@@ -203,28 +218,27 @@ fn headline(finding: &Finding, files: &[HarmedFile], evidence: &Evidence<'_>) ->
     let paths = Vec::from_iter(files.iter().map(|it| short_path(&evidence.shown(&it.path))));
     let harm = match files {
         [] => return format!("{} after {fault}{when}", consequence.unwrap_or("data is lost")),
-        [file] => match &finding.metadata {
-            Some(lost) => format!("{} {}", paths[0], in_one_line(&lost.condition())),
-            None => format!("{} {}", paths[0], condition_of(kind, file)),
-        },
+        [file] => format!("{} {}", paths[0], condition_of(kind, file)),
         // The first is meant to be gone or empty, so its condition is not the harm.
         _ => format!("the data in neither {}", paths.join(" nor ")),
     };
-    if kind == FindingKind::LostInSecondRun {
+    if *kind == FindingKind::LostInSecondRun {
         return format!("after {fault}{when}, a second run leaves {harm}");
     }
     let consequence = consequence.map(|it| format!(", and {it}")).unwrap_or_default();
     format!("{fault}{when} leaves {harm}{consequence}")
 }
 
-fn condition_of(kind: FindingKind, file: &HarmedFile) -> &'static str {
-    match kind {
+fn condition_of(kind: &FindingKind, file: &HarmedFile) -> String {
+    let words = match kind {
+        FindingKind::LostMetadata(lost) => &lost.condition(),
         FindingKind::WorkNotDone(Undone::Sync) => "unsynced",
         FindingKind::WorkNotDone(Undone::Removal) => "behind",
         FindingKind::WorkNotDone(Undone::Link) => "unchanged",
         FindingKind::WorkNotDone(Undone::Mode) => "with its old mode",
         _ => condition_of_contents(file),
-    }
+    };
+    in_one_line(words)
 }
 
 fn condition_of_contents(file: &HarmedFile) -> &'static str {
@@ -273,6 +287,7 @@ fn later_command(ending: &Ending, is_check: bool) -> LaterCommand {
     LaterCommand {
         exit_code: ending.status.and_then(|status| status.code()),
         hangs: ending.status.is_none(),
+        stacks: ending.hang.stacks.clone(),
         output: last.iter().map(|line| excerpt(line, chars)).collect(),
     }
 }

@@ -19,6 +19,8 @@ const INHERITED_VARIABLES: [&str; 3] = ["LD_LIBRARY_PATH", "RUST_LOG", "RUST_MIN
 pub(crate) struct TestFiles {
     /// The test's name, as libtest has it.
     pub(crate) name: String,
+    /// The executable's name without Cargo's hash.
+    pub(crate) target: String,
     /// The package's folder. Commands run there, and the other paths may be relative to it.
     pub(crate) root: PathBuf,
     /// Those of `env`.
@@ -32,8 +34,13 @@ pub(crate) struct TestFiles {
 }
 
 impl TestFiles {
-    /// Empties the folder, and writes the script.
-    pub(crate) fn new(number: u32, variables: &BTreeMap<String, String>) -> Result<Self, String> {
+    /// Empties the folder, and writes the script. Reports and known failures call the test's
+    /// executable `program`, or else by the name of its target.
+    pub(crate) fn new(
+        number: u32,
+        variables: &BTreeMap<String, String>,
+        program: Option<&str>,
+    ) -> Result<Self, String> {
         if !platform::RUNS_QUORATE {
             return Err(format!(
                 "this test needs Linux on x86-64, and cannot run on {} on {}\n\
@@ -46,15 +53,17 @@ impl TestFiles {
         let (name, arguments) = find_test(&executable)?;
         let root = variable("CARGO_MANIFEST_DIR").unwrap_or_else(|| ".".to_owned());
         let root = fs::canonicalize(&root).map_err(|error| cannot_use(root.as_ref(), &error))?;
-        let own = Path::new(&target_name(&executable)).join(folder_name(&name, number));
+        let target = target_name(&executable);
+        let own = Path::new(&target).join(folder_name(&name, number));
         let package = variable("CARGO_PKG_NAME").unwrap_or_default();
         let folder = target_folder(&executable).join("quorate").join(package).join(&own);
         let lock = claim(&folder).map_err(|error| cannot_use(&folder, &error))?;
-        let link = link_without_hash(&executable, &folder);
+        let link = link_as(program.unwrap_or(&target), &executable, &folder);
         let link = link.map_err(|error| cannot_use(&folder, &error))?;
         let words = [link.to_string_lossy().into_owned()].into_iter().chain(arguments);
         let files = TestFiles {
             name,
+            target,
             folder: folder.strip_prefix(&root).unwrap_or(&folder).to_owned(),
             root,
             variables: variables.clone(),
@@ -190,14 +199,13 @@ fn find_test(executable: &Path) -> Result<(String, Vec<String>), String> {
 }
 
 /// Reports and known failures call a program by the name with which it was started.
-fn link_without_hash(executable: &Path, folder: &Path) -> io::Result<PathBuf> {
-    let link = folder.join("bin").join(target_name(executable));
+fn link_as(name: &str, executable: &Path, folder: &Path) -> io::Result<PathBuf> {
+    let link = folder.join("bin").join(name);
     fs::create_dir(folder.join("bin"))?;
     platform::link(executable, &link)?;
     Ok(link)
 }
 
-/// The executable's name without Cargo's hash.
 fn target_name(executable: &Path) -> String {
     let name = executable.file_name().unwrap_or_default().to_string_lossy();
     name.rsplit_once('-').map_or(&*name, |(target, _)| target).to_owned()

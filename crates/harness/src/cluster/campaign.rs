@@ -40,7 +40,7 @@ struct Campaign<'a> {
 }
 
 pub(super) fn run(number: u32, file: &ClusterFile, options: &Options) -> Result<(), String> {
-    let files = &TestFiles::new(number, &options.variables)?;
+    let files = &TestFiles::new(number, &options.variables, None)?;
     let sized = file.for_each_size()?;
     let texts = String::from_iter(sized.iter().map(|(_, it)| it.to_toml()));
     let settings = format!("{texts}{:?}", options.known_failures);

@@ -1,10 +1,11 @@
 //! The two programs of a sweep: one writes while a fault comes, and the other checks what is left.
 
+use std::env;
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
+use std::panic::{self, PanicHookInfo};
 use std::path::Path;
 use std::sync::{LazyLock, Mutex, PoisonError};
-use std::{env, panic};
 
 use super::case::{Case, Step};
 use super::engine::Engine;
@@ -62,12 +63,11 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         if is_anything_promised && is_empty(self.folder) {
             return Err("the engine has acknowledged changes that are not in its folder".into());
         }
-        self.recover(Some(&progress))
+        self.recover(&progress)
     }
 
     pub(super) fn write(&self) -> Result {
-        report_panics();
-        explain_panics();
+        explain_panics(report_panic);
         note_step("the engine is opened");
         let earlier = kills::progress_before_kill();
         let is_restarted = earlier.is_some();
@@ -103,7 +103,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
     }
 
     pub(super) fn check(&self) -> Result {
-        explain_panics();
+        explain_panics(|_| {});
         let output = env::var("QUORATE_OUTPUT")?;
         let progress = Progress::last_in(&output);
         if progress.is_none() && self.spares_creation {
@@ -114,7 +114,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         check_end(&output, progress.as_ref())?;
         // Otherwise any check would seem to notice the control that removes the folder.
         fs::create_dir_all(self.folder)?;
-        self.recover(progress.as_ref())
+        self.recover(&progress.unwrap_or_default())
     }
 
     /// The folder is not the engine's, so no power loss may take it.
@@ -128,11 +128,10 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         progress.expectation(&M::default(), &operations)
     }
 
-    /// There is no `progress` if the first `open` has not returned.
-    fn recover(&self, progress: Option<&Progress>) -> Result {
-        let how_far = describe(&progress.cloned().unwrap_or_default());
+    fn recover(&self, progress: &Progress) -> Result {
+        let how_far = describe(progress);
         note_step(&format!("{how_far}; it is opened again, and read"));
-        let opened = match progress.is_some_and(Progress::is_created) {
+        let opened = match progress.is_created() {
             true => self.open_again("unexplained:does-not-open", "does not open again"),
             false => self.open_again(
                 "unexplained:unfinished-creation",
@@ -140,14 +139,13 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
             ),
         };
         let mut engine = match opened {
-            Err(_) if self.spares_creation && !progress.is_some_and(Progress::is_created) => {
+            Err(_) if self.spares_creation && !progress.is_created() => {
                 return Ok(());
             }
             opened => opened?,
         };
-        let progress = progress.cloned().unwrap_or_default();
         let when = format!("{how_far}; opened again");
-        let state = read_allowed(&mut engine, &self.expectation(&progress), &when)?;
+        let state = read_allowed(&mut engine, &self.expectation(progress), &when)?;
         if self.interrupts_recovery {
             return Ok(());
         }
@@ -227,33 +225,31 @@ fn note_step(step: &str) {
     step.clone_into(&mut STEP.lock().unwrap_or_else(PoisonError::into_inner));
 }
 
-fn explain_panics() {
+/// `report` sees each panic too.
+fn explain_panics(report: fn(&PanicHookInfo<'_>)) {
     let print = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
         print(panic);
+        report(panic);
         let step = STEP.lock().unwrap_or_else(PoisonError::into_inner);
         role::log(&named("unexplained:panic", &format!("before that panic: {step}")).message);
     }));
 }
 
 /// An engine may panic after an error of the disk. But an assertion says that something is impossible.
-fn report_panics() {
-    let print = panic::take_hook();
-    panic::set_hook(Box::new(move |panic| {
-        print(panic);
-        print_line(PANIC_LINE);
-        let formatted = panic.payload().downcast_ref::<String>().map(String::as_str);
-        let message = formatted.or_else(|| panic.payload().downcast_ref::<&str>().copied());
-        if message.is_some_and(|text| text.starts_with("assertion "))
-            && let Ok(mut progress) = PROGRESS.try_lock()
-        {
-            // A longer line would not reach the check.
-            let panic = String::from_iter(panic.to_string().chars().take(MAX_PANIC_CHARS));
-            let text = format!("{}; then it has {panic}", describe(&progress));
-            progress.violation.get_or_insert(("assertion".to_owned(), text));
-            print_line(&progress.to_string());
-        }
-    }));
+fn report_panic(panic: &PanicHookInfo<'_>) {
+    print_line(PANIC_LINE);
+    let formatted = panic.payload().downcast_ref::<String>().map(String::as_str);
+    let message = formatted.or_else(|| panic.payload().downcast_ref::<&str>().copied());
+    if message.is_some_and(|text| text.starts_with("assertion "))
+        && let Ok(mut progress) = PROGRESS.try_lock()
+    {
+        // A longer line would not reach the check.
+        let panic = String::from_iter(panic.to_string().chars().take(MAX_PANIC_CHARS));
+        let text = format!("{}; then it has {panic}", describe(&progress));
+        progress.violation.get_or_insert(("assertion".to_owned(), text));
+        print_line(&progress.to_string());
+    }
 }
 
 /// Fails if an error of the disk has made the writer hang or crash.

@@ -24,6 +24,8 @@ use crate::vocabulary;
 /// The engine's folder within the package's. It exists only in the simulation, and a path below `target`
 /// would fill the lines of a report.
 const SIMULATED_FOLDER: &str = "quorate-data";
+/// The names of mistakes have their program's, and must not change when a test moves to another file.
+const PROGRAM: &str = "engine";
 const UNDISTURBED_HEADLINE: &str = "failure: even without a fault,";
 /// A sweep of a large engine takes many seconds, and somebody waits for the report.
 const MAX_SHRINK_TIME: Duration = Duration::from_secs(60);
@@ -73,7 +75,7 @@ pub(super) fn run<M: Model>(
     } else if settings.faults.is_empty() {
         return Err("a storage test needs at least one fault".to_owned());
     }
-    let files = &TestFiles::new(number, &options.variables)?;
+    let files = &TestFiles::new(number, &options.variables, Some(PROGRAM))?;
     let quorate = Program::find(files, &vocabulary::STORAGE)?;
     let sweeps_creation = Cell::new(!settings.spares_creation);
     let search =
@@ -339,13 +341,22 @@ impl<M: Model> Search<'_, M> {
         let arguments = [role, SIMULATED_FOLDER, &case].map(shell_word).join(" ");
         let check = format!("set -- {arguments}; . {}", shell_word(&script));
         let faults = Vec::from_iter(faults.iter().map(|fault| fault.name())).join(",");
-        let flags = [self.settings.flags(), self.options.flags()].concat();
+        let mut flags = [self.settings.flags(), self.options.flags()].concat();
+        let renamed = self.options.known_failures.iter().filter_map(|it| self.present_name(it));
+        flags.extend(renamed.map(|name| format!("--known-failure={name}")));
         let mut words = vec!["crash", "--faults", &faults, "--check", &check, "--out", &out];
         words.extend(flags.iter().map(String::as_str).chain(further_flags.iter().copied()));
         // The writer prints nothing until the engine is open.
         words.extend((!self.sweeps_creation.get()).then_some("--after-output"));
         words.extend(["--", &script, WRITE_ROLE, SIMULATED_FOLDER, &case]);
         self.quorate.run(words)
+    }
+
+    /// Until 0.7, the name of a mistake had the test's executable in the place of [`PROGRAM`].
+    fn present_name(&self, known_failure: &str) -> Option<String> {
+        let mut parts = Vec::from_iter(known_failure.split(':'));
+        *parts.get_mut(1).filter(|program| **program == self.files.target)? = PROGRAM;
+        Some(parts.join(":"))
     }
 }
 

@@ -94,6 +94,9 @@ mod samples {
             if has("deadlock") && !bytes.is_empty() {
                 wait_for_ever();
             }
+            if has("waits_for_rest") && bytes.len() % 2 == 1 {
+                wait_for_ever();
+            }
             assert!(!has("fragile") || bytes.len() % 2 == 0, "half a record");
             let records = bytes.chunks_exact(2).take_while(|record| record[0] == !record[1]);
             let mut entries = Vec::from_iter(records.map(|record| record[0]));
@@ -115,6 +118,10 @@ mod samples {
             if std::mem::replace(&mut self.is_broken, !has("goes_on")) {
                 if has("hang") {
                     wait_for_ever();
+                } else if has("polls") {
+                    loop {
+                        std::thread::sleep(std::time::Duration::from_secs(1));
+                    }
                 } else if has("abort") {
                     std::process::abort();
                 }
@@ -178,6 +185,14 @@ mod samples {
     #[ignore = "a sample"]
     fn failing_disk() {
         short(Log::<false>::open).faults([StorageFault::IoError]).run();
+    }
+
+    #[test]
+    #[ignore = "a sample"]
+    fn known_flaw() {
+        let name = fs::read_to_string("known").expect("the test has written it");
+        let faults = [StorageFault::PowerLoss, StorageFault::IoError];
+        short(Log::<false>::open).faults(faults).known_failure(&name).run();
     }
 
     /// Each record is a file, which gets its name when it is whole.
@@ -360,7 +375,7 @@ fn a_report_names_the_methods_of_the_test_and_no_flags() {
     package.rebuild_with("no_sync");
     let found = package.test("synced_log");
     found.assert_fails_with(&[
-        "ignore   Storage::known_failure(\"no-file-sync:sample",
+        "ignore   Storage::known_failure(\"no-file-sync:engine",
         "at each point (Storage::disk_states)",
     ]);
     let has_flag = found.text.split("--").skip(1).any(|rest| rest.starts_with(char::is_alphabetic));
@@ -373,6 +388,7 @@ fn each_kind_of_flaw_fails_with_its_reason() {
         ("miscounts", "even without a fault"),
         ("keeps_tail", "the engine has recovered, and then got"),
         ("goes_on", "with an error for 1"),
+        ("waits_for_rest", "It waits in:\n    harness::storage::samples::wait_for_ever"),
         ("fragile", "before that panic: the engine has acknowledged"),
     ] {
         let mut package = require!(Package::new());
@@ -438,7 +454,7 @@ fn an_engine_that_was_opened_again_meets_faults_too() {
 #[test]
 fn after_an_error_an_engine_may_panic_but_not_hang_crash_or_fail_an_assertion() {
     for (flaw, parts) in [
-        ("hang", &["then it hangs", "known_failure(\"hang\")"][..]),
+        ("hang", &["then it hangs", "It waits in:", "known_failure(\"hang:wait_for_ever\")"][..]),
         ("abort", &["dies of signal 6", "known_failure(\"signal\")"]),
         ("assertion", &["assertion `left == right` failed", "known_failure(\"assertion\")"]),
         ("reads_nothing", &["read 2 bytes", "fails with EIO"]),
@@ -455,10 +471,36 @@ fn after_an_error_an_engine_may_panic_but_not_hang_crash_or_fail_an_assertion() 
 }
 
 #[test]
+fn a_known_failure_hides_no_other_and_is_not_missed_in_the_report_of_that() {
+    for (flaw, known, other) in [
+        ("polls", "hang:wait_for_ever", Some("known_failure(\"hang:Log::apply\")")),
+        ("polls", "hang:Log::apply", None),
+        ("polls", "hang", None),
+        ("no_sync", "no-file-sync:engine", None),
+        // This was its name in 0.7.
+        ("no_sync", "no-file-sync:sample", None),
+    ] {
+        let mut package = require!(Package::new());
+        package.rebuild_with(flaw);
+        fs::write(package.path().join("known"), known).unwrap();
+        let printed = package.test("known_flaw");
+        match other {
+            Some(other) => printed.assert_fails_with(&[other]),
+            None => printed.assert_passes_with(&[]),
+        }
+        assert!(!printed.text.contains("never seen"), "{}", printed.text);
+    }
+}
+
+#[test]
 fn a_deadlock_without_a_fault_ends_the_test() {
     let mut package = require!(Package::new());
     package.rebuild_with("deadlock");
-    package.test("synced_log").assert_fails_with(&["the engine hangs", "   1. "]);
+    package.test("synced_log").assert_fails_with(&[
+        "the engine hangs",
+        "samples::wait_for_ever",
+        "   1. ",
+    ]);
 }
 
 #[test]

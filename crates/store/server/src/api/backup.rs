@@ -53,7 +53,10 @@ pub(super) async fn send(
     while !pass.is_done {
         let bytes;
         (pass, bytes) = pass.step(&api, Stream::take_bytes).await?;
-        unsent.extend(bytes);
+        match unsent.is_empty() {
+            true => unsent = bytes,
+            false => unsent.extend(bytes),
+        }
         // As in etcd, a small store arrives in one part.
         if unsent.len() >= PART_BYTES {
             client.send(std::mem::take(&mut unsent).into()).await;

@@ -24,6 +24,7 @@ var (
 	keys     = flag.Int("keys", 1_000_000, "in 'delete': how many keys are deleted")
 	storeMB  = flag.Int("store-mb", 256, "in 'store': the megabytes of the values")
 	value    = flag.Int("value-bytes", 4096, "in 'store': the size of a value")
+	costKeys = flag.Int("cost-keys", 5000, "in 'costs': how many keys of 1 KB the store has")
 	verbose  = flag.Bool("v", false, "show the members' process ids and warnings, and each figure at once")
 )
 
@@ -38,14 +39,14 @@ var scenarios = []scenario{
 	{"put", 3, puts}, {"get", 3, gets}, {"update", 3, updates}, {"page", 3, pages}, {"slow", 3, pagesBesideSlowReaders},
 	{"renew", 3, renewals}, {"arrivals", 3, arrivals}, {"freshness", 3, freshness},
 	{"lists", 3, duringLists}, {"delete", 3, duringDelete}, {"hash", 3, duringHash}, {"snapshot", 3, duringSnapshot},
-	{"store", 1, largeStore},
+	{"store", 1, largeStore}, {"costs", 1, costs},
 }
 
 func main() {
 	flag.Usage = usage
 	flag.Parse()
 	servers, chosen := chosenServers(), chosenScenarios()
-	if len(servers) == 0 || *duration <= 0 || *load <= 0 || min(*listMB, *readers, *keys, *storeMB, *value) <= 0 {
+	if len(servers) == 0 || *duration <= 0 || *load <= 0 || min(*listMB, *readers, *keys, *storeMB, *value, *costKeys) <= 0 {
 		usage()
 	}
 	interrupted := make(chan os.Signal, 1)

@@ -173,7 +173,7 @@ fn only_the_tests_of_the_store_know_its_simulation() {
 }
 
 #[test]
-fn only_the_hooks_may_have_unsafe_code() {
+fn only_the_crates_that_run_in_programs_or_host_them_have_unsafe_code() {
     let read =
         |path: &str| std::fs::read_to_string(repository().join(path)).expect("it has a manifest");
     assert!(read("Cargo.toml").contains("[workspace.lints.rust]\nunsafe_code = \"forbid\""));
@@ -182,7 +182,11 @@ fn only_the_hooks_may_have_unsafe_code() {
         let Some(name) = package.name.strip_prefix("quorate-") else { continue };
         let manifest = read(package.manifest_path.as_str());
         let ways = ["[lints]\nworkspace = true", "unsafe_code = \"forbid\""];
-        assert_eq!(ways.iter().any(|it| manifest.contains(it)), name != "hooks", "{name}");
+        assert_eq!(
+            ways.iter().any(|it| manifest.contains(it)),
+            !matches!(name, "hooks" | "resident"),
+            "{name}"
+        );
     }
 }
 

@@ -165,6 +165,7 @@ impl Schedule for Plan {
                 let mode = RunMode::Traced { checkpoint_times: BTreeSet::new() };
                 return Ok(self.simulate_with_output(mode)?.outcome);
             }
+            RunFor::Unconfirmed => RunMode::Unconfirmed,
             RunFor::PostMortem => RunMode::UntilError,
             _ => RunMode::FromStart { is_traced: purpose.options().trace, until: None },
         };
@@ -189,6 +190,10 @@ impl Schedule for Plan {
 
     fn checkpoints(&self) -> Vec<(Seed, BranchPoint)> {
         simulation::checkpoints_of(self.origin.scenario.clone())
+    }
+
+    fn distrust_residents() {
+        simulation::distrust_residents();
     }
 
     fn drop_checkpoints() {

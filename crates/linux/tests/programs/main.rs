@@ -45,6 +45,8 @@ mod printed_errors;
 mod processes_and_processor;
 mod quiet_periods;
 mod request_faults;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod residents;
 mod sample_store;
 mod sdk_library;
 mod search;
@@ -91,6 +93,8 @@ fn main() {
         ["@web-client", host] => traffic::call(host),
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
         ["@simulate", script] => host_answers::simulate(script),
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        ["@residents", program, arguments] => residents::compare(program, arguments),
         ["@probe", name] => syscall_probes::run(name),
         #[cfg(unix)]
         _ if std::env::var_os("QUORATE_CACHE").is_none() => {
@@ -139,6 +143,8 @@ fn main() {
                 quiet_periods::tests(),
                 with_own_layout(other_releases::tests()),
                 request_faults::tests(),
+                #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+                residents::tests(),
                 known_failures::tests(),
                 #[cfg(unix)]
                 own_workloads::tests(),

@@ -278,7 +278,7 @@ impl Summary<'_> {
         self.add("covered", Paint::bold, lines.collect());
         if let Some(runs) = self.total.counted(Counter::CheckpointDiffered) {
             let text = format!(
-                "{} diverged after a checkpoint; the results of full reruns were used",
+                "{} diverged after a checkpoint or in a resident process; the results of plain reruns were used",
                 plural(runs, "run")
             );
             self.add("warning", Paint::yellow, vec![text]);

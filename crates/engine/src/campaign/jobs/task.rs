@@ -17,9 +17,9 @@ use crate::campaign::subject::{RunFor, Schedule, Subject};
 use crate::campaign::{BranchPoint, CHECKPOINT_DIFFERED, Case, Counter, Failure, Tally};
 use crate::{NoiseSeed, Seed, Stream};
 
-/// One repetition of a pass in this many begins at the very start, and so checks the checkpoints.
+/// One repetition of a pass in this many begins at the very start, and so checks the shortcuts.
 const FROM_START_IN: u64 = 5;
-/// A search repeats the run with this index from the start in any case, so that no campaign of the
+/// A campaign with shortcuts repeats the run with this index without them, so that none of the
 /// usual length goes without that check. By then most runs begin at checkpoints.
 const CHECKED_INDEX: u64 = 24;
 
@@ -95,7 +95,7 @@ fn run_task<S: Schedule>(
     let run = |schedule: &Arc<S>| match common {
         Some(common) => schedule.run(RunFor::Search { common }),
         None if schedule.shares_checkpoints() => schedule.run(RunFor::QuickVerdict),
-        None => schedule.run(RunFor::Verdict),
+        None => schedule.run(RunFor::Unconfirmed),
     };
     // The first run is whole, since it may be the only one.
     let (schedule, mut outcome) = match request.index {
@@ -108,18 +108,24 @@ fn run_task<S: Schedule>(
     let mut stream = Stream::new(NoiseSeed(request.seed.0), &purpose, 0, 0);
     let one_in = request.twice_in;
     let is_checked = outcome.failure.is_some()
-        || one_in > 0 && common.is_some() && request.index == CHECKED_INDEX;
+        || one_in > 0
+            && (common.is_some() || outcome.had_residents)
+            && request.index == CHECKED_INDEX;
     let hangs = outcome.failure.as_ref().is_some_and(Failure::is_hang);
     let twice = !hangs && (is_checked || one_in > 0 && stream.below(one_in) == 0);
     if twice {
         let from_start = || schedule.run(RunFor::Verdict);
-        let is_from_start = is_checked || stream.below(FROM_START_IN) == 0;
+        let is_from_start = is_checked
+            || outcome.had_residents && !outcome.is_from_checkpoint
+            || stream.below(FROM_START_IN) == 0;
         let mut second = if is_from_start { from_start()? } else { run(&schedule)? };
-        // A checkpoint is only a shortcut, so the runs from the start are those that count.
-        if (outcome.is_from_checkpoint || second.is_from_checkpoint)
+        if (outcome.took_shortcut() || second.took_shortcut())
             && !nondeterminism::are_equal(&outcome, &second)
         {
-            outcome = if second.is_from_checkpoint { from_start()? } else { second };
+            if outcome.had_residents || second.had_residents {
+                S::distrust_residents();
+            }
+            outcome = if second.took_shortcut() { from_start()? } else { second };
             second = from_start()?;
             outcome.faults.insert(CHECKPOINT_DIFFERED.to_owned(), 1);
         }

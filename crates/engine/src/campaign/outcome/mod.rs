@@ -32,8 +32,8 @@ pub const NO_ANSWER: &str = "no operation was answered after the faults ended";
 pub const NO_CHECK: &str = "nothing was checked";
 /// The entry of [`Outcome::faults`] that counts the nodes which were down at the end of a run.
 pub const STAYED_DOWN: &str = "stayed_down";
-/// The entry of [`Outcome::faults`] for a run that went otherwise from a checkpoint than from the
-/// start.
+/// The entry of [`Outcome::faults`] for a run that went otherwise with a shortcut, such as a
+/// checkpoint, than without.
 pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
 /// [`Outcome::empty`] of a run whose history the checker could not decide.
 pub const UNDECIDED: &str = "the history stayed undecided";
@@ -92,6 +92,9 @@ pub struct Outcome {
     pub schedule_began: WorldTime,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
+    /// Whether programs ran within the simulator's own process.
+    #[doc(hidden)]
+    pub had_residents: bool,
     /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.
     #[doc(hidden)]
     pub recorded: toml::Table,
@@ -126,6 +129,14 @@ pub enum CutShort {
 }
 
 impl Outcome {
+    /// Whether the run has saved work in a way that a run [for a verdict](super::subject::RunFor::Verdict)
+    /// does not. If the two differ, the latter counts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn took_shortcut(&self) -> bool {
+        self.is_from_checkpoint || self.had_residents
+    }
+
     /// The outcome as far as the world knows it, without a history.
     pub fn of_world<S: System>(world: &mut World<S>, failure: Option<Failure>) -> Outcome {
         Outcome {

@@ -53,7 +53,7 @@ pub enum Counter {
     NewFaultNs,
     /// The runs at whose end a node was down.
     StayedDown,
-    /// The runs that went otherwise from a checkpoint than from the start.
+    /// The runs that went otherwise with a shortcut, such as a checkpoint, than without.
     CheckpointDiffered,
 }
 

@@ -57,6 +57,10 @@ pub trait Schedule: Store + Shrink + Describe + Send + Sync {
         Vec::new()
     }
 
+    /// Keeps the further runs of this process from [having residents](Outcome::had_residents).
+    #[doc(hidden)]
+    fn distrust_residents() {}
+
     /// Frees the checkpoints that this thread's runs have left.
     fn drop_checkpoints() {}
 }
@@ -68,10 +72,14 @@ pub trait Schedule: Store + Shrink + Describe + Send + Sync {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum RunFor<'a, S> {
-    /// Whether it passes. The run begins at the very start, so it also checks the checkpoints.
+    /// Whether it passes. The run begins at the very start and takes no shortcut, so it also checks
+    /// the runs that do.
     Verdict,
     /// The same with a trace.
     Trace,
+    /// Whether it passes. The run begins at the very start, but may take other shortcuts.
+    #[doc(hidden)]
+    Unconfirmed,
     /// Whether it passes. The run may begin at a checkpoint, and leave new ones.
     QuickVerdict,
     /// The same with [features](Outcome::features).
@@ -106,9 +114,11 @@ impl<S> RunFor<'_, S> {
     #[must_use]
     pub fn options(&self) -> RunOptions {
         let trace = match self {
-            Self::Verdict | Self::QuickVerdict | Self::Search { .. } | Self::Shrinking { .. } => {
-                false
-            }
+            Self::Verdict
+            | Self::Unconfirmed
+            | Self::QuickVerdict
+            | Self::Search { .. }
+            | Self::Shrinking { .. } => false,
             Self::Trace
             | Self::Report { .. }
             | Self::Comparison

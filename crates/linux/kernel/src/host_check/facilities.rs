@@ -244,6 +244,16 @@ pub(super) const WITH_HOST_LAYOUT: &[Facility] = &[
     checkpoints(&[HOST_LAYOUT]),
 ];
 
+/// What only makes runs faster, so that they do without it in silence.
+pub(super) const FOR_SPEED: &[Facility] = &[Facility {
+    name: "resident processes",
+    purpose: "run a busy program within its own process",
+    needs: &[OWN_LAYOUT],
+    attempt: Trial::make_resident,
+    fallback: Some("each system call stops under ptrace, which is slower"),
+    remedy: "use Linux 5.11 or later, and no seccomp profile",
+}];
+
 const fn checkpoints(needs: &'static [&'static str]) -> Facility {
     Facility {
         name: CHECKPOINTS,

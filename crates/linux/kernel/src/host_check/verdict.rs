@@ -57,6 +57,7 @@ pub fn findings() -> Vec<Finding> {
         let consequence = "failures that quorate 0.5.0 or older has recorded do not replay";
         findings.push(HOST_LAYOUT[0].clone().with_fallback(consequence));
     }
+    findings.extend(try_all(facilities::FOR_SPEED, &OWN_LAYOUT));
     // Without a thread for the trials, each list says only that.
     findings.dedup_by_key(|it| it.name);
     findings.push(processor_features());

@@ -38,6 +38,8 @@ pub struct Config {
     /// Without it the host decides addresses, the frames of signals, and the answers of calls about
     /// memory. Some hosts lack the means to hide that.
     pub hides_host: bool,
+    /// Whether the programs of each machine have addresses of their own, if the host is hidden.
+    pub separates_addresses: bool,
     /// What the simulated processor lacks, if the host is hidden.
     pub missing_features: ProcessorFeatures,
     pub user: User,
@@ -145,6 +147,7 @@ impl Config {
             },
             computing_threads: Vec::new(),
             hides_host: true,
+            separates_addresses: true,
             missing_features: ProcessorFeatures::missing_on_host(),
             user: User::default(),
             processors: 2,

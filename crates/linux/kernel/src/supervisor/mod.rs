@@ -70,7 +70,7 @@ use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind, limits};
 use crate::strace::Strace;
-pub use crate::tracee::{ProcessorClaim, Program, adopt_orphans};
+pub use crate::tracee::{ProcessorClaim, Program, Residency, adopt_orphans};
 use crate::tracee::{
     Stop, Stuck, can_reach_host, core_dump, host_limit, launch, launch_without_program,
 };
@@ -102,6 +102,17 @@ impl Supervisor {
     pub fn share_endless_turns(&mut self, turns: &Rc<RefCell<EndlessTurns>>) {
         let own = std::mem::replace(&mut self.endless_turns, Rc::clone(turns));
         turns.borrow_mut().merge(own.take());
+    }
+
+    /// Lets busy processes run within this one, which is faster. The run stays the same, but if it
+    /// makes use of that, its failure or its error counts only once a run without it has that too.
+    pub fn allow_residents(&mut self, kernel: &Kernel, residency: &Residency) {
+        let config = &kernel.world.config;
+        // A long step is measured by the processor time of the real thread.
+        if config.hides_host && config.separates_addresses && config.conditions.long_steps.is_none()
+        {
+            self.tracees.tracer.allow_residents(residency);
+        }
     }
 
     /// The stacks of the threads that compute, as further lines for a message.
@@ -160,6 +171,7 @@ impl Supervisor {
     pub fn is_cancelled(&self) -> bool {
         self.tracees.tracer.is_cancelled()
             || self.endless_turns.borrow().is_given_up()
+            || self.tracees.tracer.has_lost_resident()
             || self.probe.as_ref().is_some_and(|it| it.is_abandoned)
             || self.tracees.strace.as_ref().is_some_and(Strace::is_reader_gone)
     }
@@ -313,7 +325,12 @@ impl Supervisor {
             Stop::Signal(signal) => {
                 let left =
                     processor::emulate(self.tracees.get(id), signal, &mut kernel.world, node);
-                self.tracees[id].fault_signal = left.and_then(signal_delivery::as_trap);
+                let trap = left.and_then(signal_delivery::as_trap);
+                if let Some(trap) = trap {
+                    let (tracee, tracer) = self.tracees.get(id);
+                    tracee.repeat_signal_in_linux(tracer, trap as i32);
+                }
+                self.tracees[id].fault_signal = trap;
             }
             Stop::Gone(status) => match self.tracees.tracer.stuck() {
                 None => kernel.end_process(process, ExitStatus(status & !0x80)),

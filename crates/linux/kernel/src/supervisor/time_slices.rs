@@ -38,7 +38,7 @@ use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, ThreadId};
 use crate::machine_settings::ComputingThreads;
-use crate::tracee::{CodeCache, Counter, Stop, Tracee, Tracer};
+use crate::tracee::{Addresses, CodeCache, Counter, Stop, Tracee, Tracer};
 
 /// The mean number of instructions in a slice. They take about as long as the stops around them.
 const SLICE_INSTRUCTIONS: u64 = 1 << 17;
@@ -155,7 +155,7 @@ impl TimeSlices {
             let command = self.spaces.entry(key).or_default().command(tracee).to_vec();
             let loops = self.by_command.entry(command).or_default();
             loops.kinds.insert(kind_of(kernel, id, tracee));
-            loops.places.extend(endless.is_none().then_some(tracee.registers.rip / PLACE_BYTES));
+            loops.places.extend(endless.is_none().then_some(place_of(tracee)));
             self.foreseen_until =
                 endless.iter().map(|it| it.found_at).fold(self.foreseen_until, Ord::max);
         }
@@ -224,7 +224,7 @@ impl TimeSlices {
             thread.turns_away += 1;
             return None;
         }
-        let place = tracee.registers.rip / PLACE_BYTES;
+        let place = place_of(tracee);
         let loops = self.by_command.entry(space.command(tracee).to_vec()).or_default();
         if thread.is_in_endless_turn {
             loops.places.insert(place);
@@ -284,8 +284,10 @@ impl TimeSlices {
 
 impl Space {
     fn command(&mut self, tracee: &Tracee) -> &[u8] {
-        let read = || std::fs::read(format!("/proc/{}/cmdline", tracee.tid)).unwrap_or_default();
-        self.command.get_or_insert_with(read)
+        self.command.get_or_insert_with(|| {
+            tracee.update_real_memory();
+            std::fs::read(format!("/proc/{}/cmdline", tracee.tid)).unwrap_or_default()
+        })
     }
 
     fn next_slice_time(&mut self, now: WorldTime, keeps_pace: bool) -> Nanos {
@@ -302,6 +304,11 @@ impl Space {
         self.computes_until = self.computes_until.max(now + time);
         time
     }
+}
+
+/// It is the same on each machine.
+fn place_of(tracee: &Tracee) -> u64 {
+    tracee.registers.rip % Addresses::STRIDE / PLACE_BYTES
 }
 
 fn kind_of(kernel: &Kernel, id: ThreadId, tracee: &Tracee) -> ComputingThreads {

@@ -25,7 +25,7 @@ use crate::kernel::randomness::RandomUse;
 use crate::machine_settings::Stall;
 use crate::places::Place;
 use crate::strace::Strace;
-use crate::tracee::{AuxiliaryValues, SharedPages, Stop, Tracee, Tracer};
+use crate::tracee::{Addresses, AuxiliaryValues, SharedPages, Stop, Tracee, Tracer};
 
 #[derive(Debug)]
 pub(super) struct Tracees {
@@ -224,7 +224,12 @@ impl Tracees {
             features: processor::BASIC_FEATURES,
         };
         let thread = &mut self.threads[id.first_thread()];
-        thread.scratch = thread.tracee.prepare_program(&mut self.tracer, &self.pages, &values)?;
+        let addresses = match kernel.world.config.separates_addresses {
+            true => Addresses::of_machine(process.node.index()),
+            false => Addresses::OF_LINUX,
+        };
+        thread.scratch =
+            thread.tracee.prepare_program(&mut self.tracer, &self.pages, &values, addresses)?;
         process.start_of_stack = thread.tracee.registers.rsp;
         Ok(())
     }

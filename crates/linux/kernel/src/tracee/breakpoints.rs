@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 
-use super::{Stop, Tracee, Tracer};
+use super::{Residents, Stop, Tracee, Tracer};
 use crate::PAGE_BYTES;
 
 pub(crate) const INT3: u8 = 0xcc;
@@ -31,6 +31,9 @@ impl Tracee {
             if new == old { Ok(()) } else { ptrace::write(self.tid, word, new) }
         };
         let _ = ptrace::read(self.tid, word).and_then(change);
+        if self.memory().read_copy(address).is_some_and(|old| old != byte) {
+            Residents::with(|it| it.write_code(&self.space, address, &[byte]));
+        }
     }
 
     /// The addresses are in order.
@@ -47,7 +50,9 @@ impl Tracee {
             let at_once = || {
                 let mut code = self.memory().read(first, (last - first) as usize + 1).ok()?;
                 near.iter().for_each(|(address, byte)| code[(address - first) as usize] = *byte);
-                memory.as_ref()?.write_all_at(&code, first).ok()
+                memory.as_ref()?.write_all_at(&code, first).ok()?;
+                Residents::with(|it| it.write_code(&self.space, first, &code));
+                Some(())
             };
             // Some machines forbid such writes to the file.
             if at_once().is_none() {
@@ -102,7 +107,8 @@ impl Tracee {
         }
         let before = self.registers;
         loop {
-            match self.run_to_stop(tracer, |tid| ptrace::step(tid, None)) {
+            let stop = self.step_resident();
+            match stop.unwrap_or_else(|| self.run_to_stop(tracer, |tid| ptrace::step(tid, None))) {
                 Stop::Signal(libc::SIGTRAP) if self.is_own_step(&before) => break,
                 Stop::Signal(libc::SIGSTOP) => {}
                 Stop::Call if self.call_to_place().is_some() => break self.complete_call(tracer),
@@ -133,6 +139,6 @@ impl Tracee {
     }
 
     fn has_hit_breakpoint(&self) -> bool {
-        ptrace::getsiginfo(self.tid).is_ok_and(|info| info.si_code == libc::SI_KERNEL)
+        self.try_signal_code() == Ok(libc::SI_KERNEL)
     }
 }

@@ -1,11 +1,8 @@
 //! The seccomp filter, which stops a thread at each system call that the tracer has to see.
 //!
 //! Clock readings and most changes to a program's own memory need no stop. Every other call costs
-//! four system calls of the host and two switches of process. Rewriting call sites, as rr does,
-//! could answer a few more within the process: `getpid`, `gettid`, a poll without a timeout, and a
-//! futex's wake-up. But those are at most about a fifth of the stops in etcd and Java, and stops
-//! take less than half of the time. The gain would be a tenth at best, while gdb, `--strace` and
-//! the counting of instructions would all have to hide the patches.
+//! four system calls of the host and two switches of process, unless its process is
+//! [resident](super::resident).
 //!
 //! # Limits
 //!
@@ -13,6 +10,7 @@
 //! program that tries every number notices.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use nix::libc;
 use seccompiler::{
@@ -66,13 +64,59 @@ pub(super) fn is_always_traced(call: Sysno) -> bool {
         && !matches!(call, Sysno::mmap | Sysno::mprotect)
 }
 
+/// What the filter does with a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Stop,
+    Pass,
+    Answer(i64),
+}
+
+/// Asks the filter of a hidden host about a call that Linux has not seen. It runs the filter's own
+/// instructions, so the two cannot disagree.
+pub(super) fn verdict(number: u64, arguments: [u64; 6]) -> Verdict {
+    use libc::{BPF_ABS, BPF_ALU, BPF_AND, BPF_JA, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET};
+    const AUDIT_ARCH_X86_64: u64 = 0xc000_003e;
+    static PROGRAM: LazyLock<BpfProgram> = LazyLock::new(|| program(true));
+    if Sysno::new(number as u32 as usize).is_none_or(is_always_traced) {
+        return Verdict::Stop;
+    }
+    // Linux's `seccomp_data`.
+    let data = [&[AUDIT_ARCH_X86_64 << 32 | u64::from(number as u32), 0][..], &arguments].concat();
+    let words: &[u32] = bytemuck::cast_slice(&data);
+    let (mut next, mut value) = (0, 0);
+    let action = loop {
+        let sock_filter { code, jt, jf, k } = PROGRAM[next];
+        next += 1;
+        match u32::from(code) {
+            BPF_RET => break k,
+            code if code == BPF_LD | BPF_ABS => value = words[k as usize / size_of::<u32>()],
+            code if code == BPF_ALU | BPF_AND => value &= k,
+            code if code == BPF_JMP | BPF_JA => next += k as usize,
+            code if code == BPF_JMP | BPF_JEQ => {
+                next += usize::from(if value == k { jt } else { jf })
+            }
+            code => unreachable!("no rule compiles to the instruction {code:#x}"),
+        }
+    };
+    match action & libc::SECCOMP_RET_ACTION_FULL {
+        libc::SECCOMP_RET_ALLOW => Verdict::Pass,
+        libc::SECCOMP_RET_ERRNO => Verdict::Answer(-i64::from(action & libc::SECCOMP_RET_DATA)),
+        _ => Verdict::Stop,
+    }
+}
+
 pub(super) fn instructions(hides_host: bool) -> Vec<u8> {
+    encode(&program(hides_host))
+}
+
+fn program(hides_host: bool) -> BpfProgram {
     let mut program = compile(rules(hides_host), SeccompAction::Allow, SeccompAction::Trace(0));
     if hides_host {
         let ignored = Rules::from([(Sysno::madvise, IGNORED_ADVICE.map(is_aligned_advice).into())]);
         program = prepend(ignored, SeccompAction::Errno(0), program);
     }
-    encode(&program)
+    program
 }
 
 pub(super) fn compile(

@@ -35,6 +35,7 @@ const WAITING_CODE: [u8; 21] = [
 
 /// The child waits for as long as the result is kept.
 pub(super) fn spawn(tracer: &mut Tracer, directory: &Path) -> io::Result<Child> {
+    quorate_resident::allow_counter();
     // Some hosts execute no file in memory.
     let child = spawn_own_program(directory)
         .or_else(|_| spawn_in(directory, Command::new(SHELL).args(["-c", "read -r line"])))?;

@@ -18,7 +18,7 @@ use super::tracer::Parked;
 use super::vdso::{
     LEGACY_RESTORE_OFFSET, LEGACY_SAVE_OFFSET, RESTORE_OFFSET, SAVE_OFFSET, SCRATCH_OFFSET,
 };
-use super::{NO_CALL, Stop, Tracee, Tracer, io_result};
+use super::{NO_CALL, Residents, Stop, Tracee, Tracer, io_result};
 use crate::processor_features::host_has_xsave;
 
 /// A thread's state beside its registers: the area of `xsave`, and then these.
@@ -77,10 +77,13 @@ impl SavedProcess {
         is_of_host: impl Fn(u32) -> bool,
     ) -> io::Result<SavedProcess> {
         let save = |thread: &mut Tracee| Ok((thread.clone(), thread.save_state(tracer, scratch)?));
-        let states = threads.iter_mut().map(save).collect::<io::Result<_>>()?;
+        let mut states = threads.iter_mut().map(save).collect::<io::Result<Vec<_>>>()?;
         let first = &mut threads[0];
         let offsets = first.offsets(is_of_host)?;
+        // Its memory is counted before `fork` asks for it.
+        let written = Residents::with(|it| it.written_bytes(&first.space));
         let (mappings, bytes) = first.mappings_with_flags()?;
+        let bytes = bytes.max(written);
         let mut advice = Vec::new();
         for (mapping, flags) in &mappings {
             let given = ADVICE.iter().filter(|(flag, _)| flags.contains(flag));
@@ -90,6 +93,8 @@ impl SavedProcess {
             first.advise(tracer, &advice, 1).and_then(|()| first.duplicate(tracer, PROCESS_FLAGS));
         first.advise(tracer, &advice, 0)?;
         let mut child = child?;
+        // The saved threads must not keep the process resident after its end.
+        states.iter_mut().for_each(|(thread, _)| thread.space = Arc::clone(&child.space));
         let mut shared = Vec::new();
         for (mapping, flags) in mappings {
             shared.extend(SharedMapping::of(mapping, &flags, &child, copies)?);
@@ -219,12 +224,14 @@ impl Tracee {
             is_dirty: true,
             is_before_call: is_in_call,
             placement: self.placement.take(),
+            space: Arc::clone(&self.space),
+            ahead: self.ahead.take(),
             ..other.clone()
         };
         if !is_in_call && other.is_before_call && other.registers.orig_rax != NO_CALL {
             self.repeat_call();
             loop {
-                let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
+                let stop = self.run_real_thread(tracer, |tid| ptrace::cont(tid, None));
                 if matches!(self.end_at_fault(tracer, stop), Stop::Call | Stop::Gone(_)) {
                     break;
                 }

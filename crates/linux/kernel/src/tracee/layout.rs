@@ -10,6 +10,8 @@
 //! | below `0x7fff_f7ff_f000` | the loader, the vDSO, and then [all mappings](super::placement) |
 //! | from `0x5555_5555_4000` | the program, unless it has an address of its own, and then its heap |
 //!
+//! In a new plan each machine has these two ends [further down](Addresses::of_machine).
+//!
 //! Addresses decide the order of a hash table, the path through `memcpy`, and when `malloc` asks
 //! for memory. Choosing them lets a failure replay on another kernel. It also spares us turning
 //! random addresses off, which a default container forbids.
@@ -38,7 +40,7 @@ use super::host_layout::{self, HostVdso};
 use super::initial_stack::{AuxiliaryValues, InitialStack, StackImage};
 use super::placement::{END_OF_MEMORY, MIN_STACK_GAP, Placement};
 use super::vdso::{CLOCK_OFFSET, SCRATCH_OFFSET, SYSCALL_OFFSET};
-use super::{Mapping, Memory, SharedPages, Tracee, Tracer, errno_result};
+use super::{Mapping, Memory, RealSpace, SharedPages, Tracee, Tracer, errno_result};
 use crate::PAGE_BYTES;
 use crate::shared_object::Segment;
 
@@ -58,6 +60,30 @@ const READ_WRITE: u64 = (libc::PROT_READ | libc::PROT_WRITE) as u64;
 const READ_EXECUTE: u64 = (libc::PROT_READ | libc::PROT_EXEC) as u64;
 const MOVE_THERE: u64 = (libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED) as u64;
 
+/// Where the programs of a machine lie.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Addresses {
+    program: u64,
+    /// The end of the stack.
+    top: u64,
+}
+
+impl Addresses {
+    pub(crate) const OF_LINUX: Addresses = Addresses { program: PROGRAM_BASE, top: END_OF_MEMORY };
+    /// The distance between the same code on two machines is a multiple of this.
+    pub(crate) const STRIDE: u64 = 5 << 30;
+
+    /// Keeps machines apart, so that the processes of all can be [resident](super::resident). They lie
+    /// just below Linux's random addresses, which quorate itself has, and still within the regions
+    /// that sanitizers allow: from `0x5500_0000_0000` and from `0x7e80_0000_0000`.
+    pub(crate) fn of_machine(index: usize) -> Addresses {
+        const MACHINES: u64 = 64;
+        const LOWEST_RANDOM_MAPPING: u64 = 0x7f00_0000_0000;
+        let shift = (index as u64 % MACHINES + 1) * Addresses::STRIDE;
+        Addresses { program: PROGRAM_BASE - shift, top: LOWEST_RANDOM_MAPPING - PAGE_BYTES - shift }
+    }
+}
+
 impl Tracee {
     /// Prepares a thread whose `execve` has just loaded a program: its addresses, its vDSO and its
     /// time stamp counter. Returns the address of the scratch memory, or `ENOEXEC` if the program
@@ -67,9 +93,13 @@ impl Tracee {
         tracer: &mut Tracer,
         pages: &SharedPages,
         values: &AuxiliaryValues,
+        addresses: Addresses,
     ) -> nix::Result<u64> {
         self.finish(tracer);
-        *self = Tracee::stopped(self.tid, 0)?;
+        *self = Tracee {
+            space: RealSpace::new(self.tid, addresses.top),
+            ..Tracee::stopped(self.tid, 0)?
+        };
         if self.registers.cs != CODE_SEGMENT_64 {
             return Err(Errno::ENOEXEC);
         }
@@ -78,7 +108,8 @@ impl Tracee {
         let vdso = HostVdso::of(self)?;
         self.syscall_at = vdso.syscall_address()?;
         let code = match tracer.hides_host {
-            true => Layout::plan(self, &mappings, pages, values)?.apply(self, tracer, pages)?,
+            true => Layout::plan(self, &mappings, pages, values, addresses)?
+                .apply(self, tracer, pages)?,
             false => host_layout::adapt(self, tracer, pages, &vdso, values)?,
         };
         self.syscall_at = code + SYSCALL_OFFSET;
@@ -147,6 +178,7 @@ struct Layout {
     /// The stack and the vDSO that Linux has made.
     replaced: Vec<Range<u64>>,
     vdso: u64,
+    top: u64,
     stack: StackImage,
     stack_limit: u64,
     is_stack_executable: bool,
@@ -159,6 +191,7 @@ impl Layout {
         mappings: &[Mapping],
         pages: &SharedPages,
         values: &AuxiliaryValues,
+        Addresses { program: base, top }: Addresses,
     ) -> nix::Result<Layout> {
         let user_regs_struct { rip, rsp, .. } = tracee.registers;
         let old_stack = mapping_at(mappings, rsp).ok_or(Errno::EFAULT)?;
@@ -166,9 +199,10 @@ impl Layout {
         let mut stack = InitialStack::parse(rsp, &bytes).ok_or(Errno::ENOEXEC)?;
 
         let [mut program, mut loader] = loaded_files(mappings, stack.loader);
-        program.new_start = start_of_program(tracee.memory(), &stack, program.old_range().start);
+        program.new_start =
+            start_of_program(tracee.memory(), &stack, program.old_range().start, base);
         let stack_limit = tracee.stack_limit()?;
-        loader.new_start = end_of_mappings(stack_limit) - loader.len();
+        loader.new_start = end_of_mappings(top, stack_limit) - loader.len();
         let vdso = loader.new_start - pages.len_and_code_offset().0;
 
         stack.entry = program.new_address(stack.entry);
@@ -184,7 +218,8 @@ impl Layout {
             loader,
             replaced: of_linux.filter(|it| it.end <= END_OF_MEMORY).collect(),
             vdso,
-            stack: stack.image(END_OF_MEMORY, vdso, values),
+            top,
+            stack: stack.image(top, vdso, values),
             stack_limit,
             is_stack_executable: old_stack.is_executable,
             first_instruction,
@@ -258,12 +293,11 @@ impl Layout {
         batch.push(Sysno::mprotect, &[self.vdso + data_offset, len - data_offset, READ_WRITE]);
 
         let pointer = self.stack.pointer;
-        let lowest = END_OF_MEMORY.saturating_sub(self.stack_limit);
+        let lowest = self.top.saturating_sub(self.stack_limit);
         let start = lowest.clamp(pointer - FIRST_STACK_BYTES, pointer) / PAGE_BYTES * PAGE_BYTES;
         let protection = READ_WRITE | if self.is_stack_executable { READ_EXECUTE } else { 0 };
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED | libc::MAP_GROWSDOWN;
-        batch
-            .push(Sysno::mmap, &[start, END_OF_MEMORY - start, protection, flags as u64, u64::MAX]);
+        batch.push(Sysno::mmap, &[start, self.top - start, protection, flags as u64, u64::MAX]);
     }
 
     /// The bytes of the descriptor, followed by the auxiliary vector to which it points.
@@ -312,7 +346,7 @@ fn loaded_files(mappings: &[Mapping], loader: u64) -> [LoadedFile; 2] {
 }
 
 /// A program that lies at the address for which it was linked has to stay there.
-fn start_of_program(memory: Memory, stack: &InitialStack, old_start: u64) -> u64 {
+fn start_of_program(memory: Memory, stack: &InitialStack, old_start: u64, base: u64) -> u64 {
     let mut segments = vec![Segment::default(); stack.segments as usize];
     // Only a program with fixed addresses can do without a mapping of this table.
     let _ = memory.read_into(stack.segment_table, bytemuck::cast_slice_mut(&mut segments));
@@ -320,15 +354,13 @@ fn start_of_program(memory: Memory, stack: &InitialStack, old_start: u64) -> u64
     let alignments = segments.iter().map(|it| it.alignment).filter(|it| it.is_power_of_two());
     let alignment = alignments.fold(PAGE_BYTES, u64::max);
     match segments.first().map(|it| it.address / PAGE_BYTES * PAGE_BYTES) {
-        Some(linked) if linked != old_start => {
-            PROGRAM_BASE / alignment * alignment + linked % alignment
-        }
+        Some(linked) if linked != old_start => base / alignment * alignment + linked % alignment,
         _ => old_start,
     }
 }
 
 /// Linux's `mmap_base`.
-fn end_of_mappings(stack_limit: u64) -> u64 {
+fn end_of_mappings(top: u64, stack_limit: u64) -> u64 {
     let gap = stack_limit.saturating_add(STACK_GUARD_BYTES).clamp(MIN_STACK_GAP, MAX_STACK_GAP);
-    (END_OF_MEMORY - gap).next_multiple_of(PAGE_BYTES)
+    (top - gap).next_multiple_of(PAGE_BYTES)
 }

@@ -1,11 +1,14 @@
 //! Reads and writes the memory of a stopped thread.
 
 use std::io::{IoSlice, IoSliceMut};
+use std::ops::Range;
 
 use nix::errno::Errno;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
+use quorate_resident::{Host, Space};
 
+use super::Residents;
 use crate::PAGE_BYTES;
 
 /// Most paths are shorter, and take one read.
@@ -15,26 +18,68 @@ const MAX_STRING_BYTES: usize = 4096;
 /// A process's memory. Every access to an address that is not mapped fails with `EFAULT`, as in
 /// Linux.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Memory(Pid);
+pub(crate) struct Memory {
+    thread: Pid,
+    /// The process whose copy has the memory while that is resident.
+    resident: Option<Pid>,
+}
 
 fn remote(parts: &[(u64, usize)]) -> Vec<RemoteIoVec> {
     parts.iter().map(|(address, len)| RemoteIoVec { base: *address as usize, len: *len }).collect()
 }
 
+/// Has `copy` move each part from or to its place in a buffer, up to the first that is short.
+fn copy_parts(parts: &[(u64, usize)], mut copy: impl FnMut(u64, Range<usize>) -> usize) -> usize {
+    let mut done = 0;
+    for (address, len) in parts {
+        let copied = copy(*address, done..done + len);
+        done += copied;
+        if copied < *len {
+            break;
+        }
+    }
+    done
+}
+
 impl Memory {
-    pub(super) fn of(thread: Pid) -> Memory {
-        Memory(thread)
+    pub(super) fn of(thread: Pid, process: Pid) -> Memory {
+        Memory { thread, resident: Some(process) }
+    }
+
+    /// That of the real process, even if it is resident.
+    pub(super) fn real(thread: Pid) -> Memory {
+        Memory { thread, resident: None }
+    }
+
+    fn in_copy<T>(self, work: impl FnOnce(&mut Space, &Host) -> T) -> Option<T> {
+        let process = self.resident?;
+        Residents::with(|it| it.memory_of(process).map(|(space, host)| work(space, host)))
+    }
+
+    /// Returns the number of bytes before the first bad address.
+    fn gather(self, parts: &[(u64, usize)], bytes: &mut [u8]) -> usize {
+        let copied = self.in_copy(|space, host| {
+            copy_parts(parts, |address, place| space.read(host, address, &mut bytes[place]))
+        });
+        copied.unwrap_or_else(|| {
+            process_vm_readv(self.thread, &mut [IoSliceMut::new(bytes)], &remote(parts))
+                .unwrap_or(0)
+        })
     }
 
     pub(crate) fn read_into(self, address: u64, bytes: &mut [u8]) -> nix::Result<()> {
         let len = bytes.len();
-        let remote = [RemoteIoVec { base: address as usize, len }];
-        match len == 0
-            || process_vm_readv(self.0, &mut [IoSliceMut::new(bytes)], &remote) == Ok(len)
-        {
-            true => Ok(()),
-            false => Err(Errno::EFAULT),
+        if len == 0 || self.gather(&[(address, len)], bytes) == len {
+            Ok(())
+        } else {
+            Err(Errno::EFAULT)
         }
+    }
+
+    /// A byte of a process, if that is resident.
+    pub(super) fn read_copy(self, address: u64) -> Option<u8> {
+        let mut byte = [0];
+        (self.in_copy(|space, host| space.read(host, address, &mut byte))? == 1).then_some(byte[0])
     }
 
     pub(crate) fn read(self, address: u64, len: usize) -> nix::Result<Vec<u8>> {
@@ -55,8 +100,8 @@ impl Memory {
     pub(crate) fn read_mapped(self, parts: &[(u64, usize)]) -> nix::Result<Vec<u8>> {
         let mut bytes = vec![0; parts.iter().map(|(_, len)| len).sum()];
         if !bytes.is_empty() {
-            let len = process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &remote(parts));
-            bytes.truncate(len.map_err(|_| Errno::EFAULT)?);
+            let len = Some(self.gather(parts, &mut bytes)).filter(|len| *len > 0);
+            bytes.truncate(len.ok_or(Errno::EFAULT)?);
         }
         Ok(bytes)
     }
@@ -71,7 +116,14 @@ impl Memory {
         if bytes.is_empty() {
             return Ok(0);
         }
-        process_vm_writev(self.0, &[IoSlice::new(bytes)], &remote(parts)).map_err(|_| Errno::EFAULT)
+        let copied = self.in_copy(|space, host| {
+            let clipped = |place: Range<usize>| &bytes[place.start..place.end.min(bytes.len())];
+            copy_parts(parts, |address, place| space.write(host, address, clipped(place)))
+        });
+        let len = copied.unwrap_or_else(|| {
+            process_vm_writev(self.thread, &[IoSlice::new(bytes)], &remote(parts)).unwrap_or(0)
+        });
+        Some(len).filter(|len| *len > 0).ok_or(Errno::EFAULT)
     }
 
     /// Reads a structure of 64-bit fields.

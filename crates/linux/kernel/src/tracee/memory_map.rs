@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use nix::unistd::Pid;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::Tracee;
@@ -71,9 +72,13 @@ impl Tracee {
     }
 
     pub(crate) fn try_mappings(&self) -> io::Result<Vec<Mapping>> {
-        let text = std::fs::read(format!("/proc/{}/maps", self.tid))?;
-        Ok(text.split(|byte| *byte == b'\n').filter_map(parse).collect())
+        mappings_of(self.tid)
     }
+}
+
+pub(super) fn mappings_of(thread: Pid) -> io::Result<Vec<Mapping>> {
+    let text = std::fs::read(format!("/proc/{thread}/maps"))?;
+    Ok(text.split(|byte| *byte == b'\n').filter_map(parse).collect())
 }
 
 /// An empty file in memory whose mappings have the path of the original. It fails if that is too

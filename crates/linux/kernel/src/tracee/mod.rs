@@ -2,7 +2,8 @@
 //! out others.
 //!
 //! This module knows nothing of the simulation. A thread runs only within [`Tracee::resume`] and
-//! [`Tracee::execute`], so at most one runs at a time.
+//! [`Tracee::execute`], so at most one runs at a time. Those of a busy process may run as
+//! [`resident`] ones instead.
 
 mod batch;
 mod breakpoints;
@@ -27,6 +28,7 @@ mod placement;
 mod processors;
 mod registers;
 mod remapping;
+mod resident;
 mod shared_memory;
 mod spin_loops;
 mod stepping;
@@ -37,6 +39,7 @@ mod vdso;
 mod watchdog;
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -58,6 +61,7 @@ pub(crate) use self::initial_stack::AuxiliaryValues;
 pub(crate) use self::instructions::{Destination, Replaced};
 pub use self::launch::Program;
 pub(crate) use self::launch::{launch, launch_without_program};
+pub(crate) use self::layout::Addresses;
 pub(crate) use self::limits::host_limit;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::{Mapping, create_code_copy};
@@ -65,6 +69,8 @@ pub(crate) use self::outer_profile::{NAMESPACE_FLAGS, can_reach_host};
 use self::placement::Placement;
 pub use self::processors::ProcessorClaim;
 pub(crate) use self::registers::general_register;
+pub use self::resident::Residency;
+use self::resident::{Ahead, Reach, RealSpace, Residents};
 pub(crate) use self::shared_memory::MemoryCopies;
 pub use self::tracer::adopt_orphans;
 pub(crate) use self::tracer::{Stop, Tracer};
@@ -77,6 +83,8 @@ pub(crate) use self::watchdog::Stuck;
 const SYSCALL_BYTES: u64 = 2;
 /// In `orig_rax` it tells Linux that the thread is in no system call.
 const NO_CALL: u64 = u64::MAX;
+/// What `rax` holds at the beginning of each call.
+const NO_RESULT_YET: u64 = -libc::ENOSYS as u64;
 /// Only tracers see this error. Linux repeats such a call after it has delivered a signal.
 const ERESTARTNOINTR: i64 = 513;
 
@@ -99,6 +107,9 @@ pub(crate) struct Tracee {
     is_filtered: bool,
     /// Without one, Linux chooses the addresses of its mappings.
     placement: Option<Placement>,
+    space: Arc<RealSpace>,
+    /// It has one if it has run as a resident since its real thread has stopped.
+    ahead: Option<Ahead>,
 }
 
 impl Tracee {
@@ -115,11 +126,13 @@ impl Tracee {
             syscall_at,
             is_filtered: true,
             placement: None,
+            space: RealSpace::new(tid, 0),
+            ahead: None,
         })
     }
 
     pub(crate) fn memory(&self) -> Memory {
-        Memory::of(self.tid)
+        Memory::of(self.tid, self.space.process)
     }
 
     /// The descriptors that its process has in Linux.
@@ -132,8 +145,7 @@ impl Tracee {
 
     /// The number and the arguments of the system call or message at which it has stopped.
     pub(crate) fn call(&self) -> (u64, [u64; 6]) {
-        let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = self.registers;
-        (message_in(self.number).unwrap_or(self.number), [rdi, rsi, rdx, r10, r8, r9])
+        (message_in(self.number).unwrap_or(self.number), arguments_in(&self.registers))
     }
 
     /// Whether Linux would carry out a system call if the thread went on.
@@ -172,7 +184,14 @@ impl Tracee {
 
     /// The `si_code` of the signal at which it has stopped.
     pub(crate) fn signal_code(&self) -> i32 {
-        ptrace::getsiginfo(self.tid).map_or(libc::SI_KERNEL, |info| info.si_code)
+        self.try_signal_code().unwrap_or(libc::SI_KERNEL)
+    }
+
+    fn try_signal_code(&self) -> nix::Result<i32> {
+        match &self.ahead {
+            Some(ahead) => Ok(ahead.signal_code),
+            None => ptrace::getsiginfo(self.tid).map(|info| info.si_code),
+        }
     }
 
     /// Changes registers.
@@ -234,6 +253,17 @@ impl Tracee {
     }
 
     fn run_to_stop(&mut self, tracer: &mut Tracer, how: impl Fn(Pid) -> nix::Result<()>) -> Stop {
+        self.evict();
+        self.run_real_thread(tracer, how)
+    }
+
+    /// The same for code that touches no memory of the program's.
+    fn run_real_thread(
+        &mut self,
+        tracer: &mut Tracer,
+        how: impl Fn(Pid) -> nix::Result<()>,
+    ) -> Stop {
+        self.catch_up(tracer);
         // If a request fails, the thread was killed, which the wait reports.
         if std::mem::take(&mut self.is_dirty) {
             let _ = ptrace::setregs(self.tid, self.registers);
@@ -244,12 +274,16 @@ impl Tracee {
         if self.is_trapped_call(stop) {
             stop = self.enter_trapped_call(tracer);
         }
+        self.note_stop(stop);
+        stop
+    }
+
+    fn note_stop(&mut self, stop: Stop) {
         self.is_before_call = stop == Stop::Call;
         if self.is_before_call {
             self.number = self.registers.orig_rax;
             self.syscall_at = self.registers.rip - SYSCALL_BYTES;
         }
-        stop
     }
 
     /// Has Linux carry out a system call in this thread, and returns its result. The thread's own
@@ -293,11 +327,14 @@ impl Tracee {
     /// program.
     pub(crate) fn begin(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> Stop {
         assert!(!self.is_filtered || can_reach_host(call), "HOST_CALLS lacks {call}");
+        self.catch_up(tracer);
         let mut changed = self.registers;
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = &mut changed;
         for (register, argument) in [rdi, rsi, rdx, r10, r8, r9].into_iter().zip(arguments) {
             *register = *argument;
         }
+        let reach = Reach::of(call, arguments_in(&changed));
+        Residents::with(|it| it.before_call(&self.space, &reach));
         let (number, was_before_call) = (call.id() as u64, self.is_before_call);
         if was_before_call {
             changed.orig_rax = number;
@@ -315,6 +352,7 @@ impl Tracee {
             _ => Tracer::wait_only_for,
         };
         let stop = self.next_boundary(tracer, wait);
+        Residents::with(|it| it.after_call(&self.space, &reach));
         let spawns = matches!(call, Sysno::clone | Sysno::clone3 | Sysno::fork | Sysno::vfork);
         // A late signal of the watchdog may be pending, which was meant for another thread.
         if spawns && stop == Stop::CallBoundary && self.result(stop) == -ERESTARTNOINTR {
@@ -372,10 +410,19 @@ impl Tracee {
         let mut child = Tracee::stopped(tid, self.syscall_at)?;
         let user_regs_struct { rsp, fs_base, rdi: clone_flags, .. } = child.registers;
         child.placement = self.placement.as_ref().map(|it| it.for_child(clone_flags));
+        child.space = match clone_flags as i32 & libc::CLONE_VM {
+            0 => self.space.forked(tid),
+            _ => Arc::clone(&self.space),
+        };
         child.registers = user_regs_struct { rsp, fs_base, ..self.registers };
         child.answer(0);
         Ok(child)
     }
+}
+
+fn arguments_in(registers: &user_regs_struct) -> [u64; 6] {
+    let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = *registers;
+    [rdi, rsi, rdx, r10, r8, r9]
 }
 
 /// Converts the result of a call that a thread was made to carry out.

@@ -21,12 +21,10 @@ use seccompiler::SeccompAction;
 use syscalls::Sysno;
 
 use super::filter::{self, Rules};
-use super::{NO_CALL, SYSCALL_BYTES, Stop, Tracee, Tracer};
+use super::{NO_CALL, NO_RESULT_YET, SYSCALL_BYTES, Stop, Tracee, Tracer};
 
 /// The `si_code` of a filter's trap.
 const SYS_SECCOMP: i32 = 1;
-/// What `rax` holds at the beginning of each call.
-const NO_RESULT_YET: u64 = -libc::ENOSYS as u64;
 
 /// Profiles refuse a `clone` with one of these, and so does the simulation.
 pub(crate) const NAMESPACE_FLAGS: i32 = libc::CLONE_NEWNS

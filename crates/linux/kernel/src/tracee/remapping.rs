@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
 use nix::libc;
+use nix::unistd::Pid;
 use syscalls::Sysno;
 
 use super::{INT3, Mapping, SharedPages, Tracee, Tracer, io_result};
@@ -14,6 +15,26 @@ use crate::PAGE_BYTES;
 /// In `/proc/PID/pagemap`, a page is in memory or swapped out, and it is a file's.
 pub(super) const PAGE_IS_USED: u64 = 3 << 62;
 const PAGE_IS_OF_FILE: u64 = 1 << 61;
+
+/// Tells the state of each page of a process.
+pub(super) struct PageMap(File);
+
+impl PageMap {
+    pub(super) fn of(process: Pid) -> io::Result<PageMap> {
+        File::open(format!("/proc/{process}/pagemap")).map(PageMap)
+    }
+
+    /// See [`Tracee::private_pages`].
+    pub(super) fn private_pages(&self, addresses: &Range<u64>) -> io::Result<Vec<u64>> {
+        let Range { start, end } = *addresses;
+        let mut states = vec![0; ((end - start) / PAGE_BYTES * 8) as usize];
+        self.0.read_exact_at(&mut states, start / PAGE_BYTES * 8)?;
+        let states = states.as_chunks().0.iter().map(|state| u64::from_le_bytes(*state));
+        let pages = (start..end).step_by(PAGE_BYTES as usize).zip(states);
+        let is_private = |state: u64| state & PAGE_IS_USED != 0 && state & PAGE_IS_OF_FILE == 0;
+        Ok(pages.filter(|(_, state)| is_private(*state)).map(|(address, _)| address).collect())
+    }
+}
 
 impl Tracee {
     /// Maps a copy in the place of code whose file has the `original` bytes. The process keeps its
@@ -26,6 +47,7 @@ impl Tracee {
         copy: &File,
         original: &[u8],
     ) -> io::Result<()> {
+        self.evict();
         let mut changed = self.read_private_pages(&mapping.addresses)?;
         changed.retain(|(address, page)| {
             let original = original.get((address - mapping.addresses.start) as usize..);
@@ -69,14 +91,7 @@ impl Tracee {
 
     /// The addresses of the pages of a private mapping that the process has changed, in order.
     pub(crate) fn private_pages(&self, addresses: &Range<u64>) -> io::Result<Vec<u64>> {
-        let Range { start, end } = *addresses;
-        let mut states = vec![0; ((end - start) / PAGE_BYTES * 8) as usize];
-        File::open(format!("/proc/{}/pagemap", self.tid))?
-            .read_exact_at(&mut states, start / PAGE_BYTES * 8)?;
-        let states = states.as_chunks().0.iter().map(|state| u64::from_le_bytes(*state));
-        let pages = (start..end).step_by(PAGE_BYTES as usize).zip(states);
-        let is_private = |state: u64| state & PAGE_IS_USED != 0 && state & PAGE_IS_OF_FILE == 0;
-        Ok(pages.filter(|(_, state)| is_private(*state)).map(|(address, _)| address).collect())
+        PageMap::of(self.tid)?.private_pages(addresses)
     }
 
     /// The same with their bytes.

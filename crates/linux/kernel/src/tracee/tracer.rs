@@ -14,7 +14,7 @@ use rustix::process::{WaitOptions, wait, waitpid};
 
 use super::processors::ProcessorClaim;
 use super::watchdog::{Stuck, Watchdog, is_first_of_its_process, state_of};
-use super::{Counter, InjectedFault, UntracedCall, outer_profile};
+use super::{Counter, InjectedFault, Residency, Residents, UntracedCall, outer_profile};
 
 /// Why a thread has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,6 +83,8 @@ pub(crate) struct Tracer {
     pub(crate) hides_host: bool,
     /// It stays here until the supervisor reports it.
     pub(crate) fault: Option<InjectedFault>,
+    /// With one, a busy process may become [resident](super::resident).
+    pub(super) residency: Option<Residency>,
     _processor: Option<ProcessorClaim>,
 }
 
@@ -107,6 +109,7 @@ impl Tracer {
             killed_by_host: None,
             hides_host,
             fault: None,
+            residency: None,
             _processor: ProcessorClaim::least_used(),
         })
     }
@@ -116,7 +119,20 @@ impl Tracer {
         self.watchdog.stuck().or(self.killed_by_host)
     }
 
+    /// Lets busy processes become resident. A seccomp profile could kill quorate for the calls of that.
+    pub(crate) fn allow_residents(&mut self, residency: &Residency) {
+        self.residency = (!self.has_outer_profile).then(|| residency.clone());
+    }
+
+    /// Whether a resident process has not got its state back. The run is worthless from then on.
+    pub(crate) fn has_lost_resident(&self) -> bool {
+        self.residency.is_some() && Residents::with(|it| it.has_lost_one())
+    }
+
     pub(super) fn check_for_fault(&self) -> io::Result<()> {
+        if self.has_lost_resident() {
+            return Err(io::Error::other("a resident process was lost"));
+        }
         self.fault.clone().map_or(Ok(()), |fault| Err(io::Error::other(fault)))
     }
 
@@ -264,11 +280,15 @@ impl Tracer {
         for thread in threads {
             while !matches!(self.wait_for(*thread), Stop::Gone(_)) {}
         }
+        Residents::with(Residents::forget_ended);
     }
 }
 
 impl Drop for Tracer {
     fn drop(&mut self) {
+        if self.residency.is_some() {
+            Residents::with(Residents::end_run);
+        }
         let processes = self.alive.iter().filter(|thread| is_first_of_its_process(**thread));
         processes.for_each(|process| charge_process_of(*process));
         for thread in &self.alive {

@@ -14,13 +14,14 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
+use quorate_resident::Host;
 use rustix::fs::{Access, MemfdFlags, access, memfd_create};
 use syscalls::Sysno;
 
 use super::launch::{SCRATCH_BELOW_STACK, launch_without_program};
 use super::{
-    MemoryCopies, SavedProcess, SharedPages, Stop, Tracee, Tracer, executable_memfd, first_child,
-    outer_profile,
+    Addresses, MemoryCopies, Residency, SavedProcess, SharedPages, Stop, Tracee, Tracer,
+    executable_memfd, first_child, outer_profile,
 };
 use crate::{PAGE_BYTES, SHELL};
 
@@ -238,9 +239,29 @@ impl Trial {
         ensure(restored[0].memory().read_words(stack) == Ok([PATTERN]), "the copy differs")
     }
 
+    /// Has a program make calls until it is resident, and one more.
+    pub(crate) fn make_resident(&mut self) -> io::Result<()> {
+        const MAX_CALLS: usize = 10_000;
+        ensure(!self.tracer.has_outer_profile, "a seccomp profile could forbid it")?;
+        drop(Host::claim()?);
+        let _pages = self.launch(true)?;
+        let (tracee, tracer) = self.child();
+        let residency = Residency::default();
+        tracer.allow_residents(&residency);
+        for _ in 0..MAX_CALLS {
+            tracee.registers_mut().rip = tracee.syscall_at;
+            tracee.answer(Sysno::getpid.id().into());
+            ensure(tracee.resume(tracer, &mut |_| 0) == Stop::Call, "a call does not stop it")?;
+            if residency.was_used() {
+                return Ok(());
+            }
+        }
+        Err(io::Error::other("its memory cannot be copied"))
+    }
+
     /// Starts a program as a run does, up to its first instruction: the shell, which mostly has a
     /// loader to move, or else the waiting program once more.
-    fn launch(&mut self, hides_host: bool) -> io::Result<()> {
+    fn launch(&mut self, hides_host: bool) -> io::Result<SharedPages> {
         let path = if Trial::find_shell().is_ok() { SHELL } else { "/proc/self/exe" };
         let tracer = &mut self.tracer;
         tracer.hides_host = hides_host;
@@ -252,8 +273,13 @@ impl Trial {
             return Err(io::Error::from_raw_os_error(-tracee.result(stop) as i32));
         }
         let pages = SharedPages::new(hides_host)?;
-        self.scratch = tracee.prepare_program(tracer, &pages, &Default::default())?;
-        Ok(())
+        self.scratch = tracee.prepare_program(
+            tracer,
+            &pages,
+            &Default::default(),
+            Addresses::of_machine(0),
+        )?;
+        Ok(pages)
     }
 
     fn child(&mut self) -> (&mut Tracee, &mut Tracer) {

@@ -16,7 +16,8 @@ impl Tracee {
     /// Runs to the next stop, and adds the calls on the way to the tracer's list, if it has one.
     pub(super) fn run_past_untraced_calls(&mut self, tracer: &mut Tracer) -> Stop {
         if tracer.untraced_calls.is_none() {
-            return self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
+            let stop = self.run_resident(tracer);
+            return stop.unwrap_or_else(|| self.run_to_stop(tracer, |tid| ptrace::cont(tid, None)));
         }
         let mut is_in_call = false;
         loop {

@@ -14,7 +14,7 @@ use nix::unistd::Pid;
 use quorate_base::Cancellation;
 use rustix::process::{WaitOptions, waitpid};
 
-use super::Tracee;
+use super::{Residents, Tracee};
 use crate::PAGE_BYTES;
 
 /// The time between two looks while threads spin. Each wake-up costs about as much as a step.
@@ -259,11 +259,13 @@ pub(super) struct State {
 impl Tracee {
     /// The memory of its process.
     pub(crate) fn resident_bytes(&self) -> u64 {
-        state_of(self.tid).map_or(0, |state| state.resident_bytes)
+        let in_copy = Residents::with(|it| it.written_bytes(&self.space));
+        state_of(self.tid).map_or(0, |state| state.resident_bytes).max(in_copy)
     }
 
     /// The same, with only its share of the pages that others have too. Linux counts that slowly.
     pub(crate) fn proportional_bytes(&self) -> u64 {
+        self.evict();
         self.bytes_in_rollup("Pss:")
     }
 

@@ -135,6 +135,7 @@ impl Cluster {
                 recovery_timeout: description.recovery_timeout,
                 command_timeout: description.command_timeout(),
                 hides_host: new_plans_hide_host(),
+                separates_addresses: new_plans_hide_host(),
             },
             threads: Threads {
                 computing: Vec::new(),

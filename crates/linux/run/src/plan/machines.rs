@@ -42,6 +42,9 @@ pub struct Machines {
     /// memory. A new plan lacks it only on a host that has no means to hide that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) hides_host: bool,
+    /// Without it the programs of all machines have the same addresses, and none becomes resident.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) separates_addresses: bool,
     /// What the processor lacked on which the plan was drawn. Programs see all other features.
     #[serde(default, skip_serializing_if = "ProcessorFeatures::is_empty")]
     pub(crate) missing_features: ProcessorFeatures,

@@ -58,8 +58,7 @@ pub fn search_variants(
     for number in (1..=count).take_while(|_| !Cancellation::current().is_due()) {
         let Some(variant) = variants.get(plan, number).map(Arc::new) else { break };
         let Ok(mut outcome) = variant.run(RunFor::QuickVerdict) else { continue };
-        // A checkpoint is only a shortcut, so the run from the start is the one that counts.
-        if is_wanted(&outcome) && outcome.is_from_checkpoint {
+        if is_wanted(&outcome) && outcome.took_shortcut() {
             let Ok(again) = variant.run(RunFor::Verdict) else { continue };
             outcome = again;
         }

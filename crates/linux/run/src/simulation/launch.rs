@@ -9,13 +9,13 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use quorate_base::Error;
+use quorate_base::{Cancellation, Error};
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, WorldTime};
 use quorate_linux::debugger::{self, Link};
 use quorate_linux::host_check;
 use quorate_linux::machine_settings::ComputingThreads;
-use quorate_linux::supervisor::{EndlessTurn, EndlessTurns};
+use quorate_linux::supervisor::{EndlessTurn, EndlessTurns, Residency};
 
 use super::agenda::Phase;
 use super::checkpoints::Checkpoints;
@@ -33,6 +33,29 @@ pub(super) type SharedTurns = Rc<RefCell<EndlessTurns>>;
 
 /// Runs a plan. The error says why it cannot be run.
 pub fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
+    let residency = Residency::new();
+    let result = simulate_with(plan, mode.clone(), residency.clone());
+    match result {
+        _ if !residency.is_some_and(|it| it.was_used()) => result,
+        Ok(mut run) => {
+            run.outcome.had_residents = true;
+            Ok(run)
+        }
+        Err(_) if Cancellation::current().is_due() => result,
+        // An error counts only if ptrace alone has it too.
+        Err(_) => simulate_with(plan, mode, None),
+    }
+}
+
+pub(crate) fn distrust_residents() {
+    Residency::distrust();
+}
+
+fn simulate_with(
+    plan: &Arc<Plan>,
+    mode: RunMode,
+    residency: Option<Residency>,
+) -> Result<Run, Error> {
     let plan = Arc::clone(plan);
     // Figures are those of whole runs, so such runs have no past in common.
     let may_share_past = plan.front_end.figures().is_none();
@@ -40,7 +63,7 @@ pub fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
         RunMode::FromCheckpoint { common } if may_share_past => {
             with_checkpoints(move |checkpoints| {
                 attempts_with(checkpoints, &plan, |checkpoints, turns| {
-                    from_checkpoint(&plan, common.clone(), checkpoints, turns)
+                    from_checkpoint(&plan, common.clone(), checkpoints, turns, residency.as_ref())
                 })
             })
         }
@@ -48,23 +71,25 @@ pub fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
             with_checkpoints(move |checkpoints| {
                 checkpoints.keep_only_for([&best, &plan]);
                 attempts_with(checkpoints, &plan, |checkpoints, turns| {
-                    candidate(&plan, last_stage, checkpoints, turns)
+                    candidate(&plan, last_stage, checkpoints, turns, residency.as_ref())
                 })
             })
         }
-        RunMode::FromCheckpoint { .. } | RunMode::Candidate { .. } => {
-            on_own_thread(move || from_start(&plan, false, None))
+        RunMode::FromCheckpoint { .. } | RunMode::Candidate { .. } | RunMode::Unconfirmed => {
+            on_own_thread(move || from_start(&plan, false, None, residency.as_ref()))
         }
         RunMode::Traced { checkpoint_times } if may_share_past => {
             with_checkpoints(move |checkpoints| {
-                saving_at(&plan, &checkpoint_times, true, checkpoints)
+                saving_at(&plan, &checkpoint_times, true, checkpoints, None)
             })
         }
-        RunMode::Traced { .. } => on_own_thread(move || from_start(&plan, true, None)),
-        RunMode::InSweep => with_checkpoints(move |checkpoints| in_sweep(&plan, checkpoints)),
+        RunMode::Traced { .. } => on_own_thread(move || from_start(&plan, true, None, None)),
+        RunMode::InSweep => {
+            with_checkpoints(move |checkpoints| in_sweep(&plan, checkpoints, residency.as_ref()))
+        }
         RunMode::UntilError => on_own_thread(move || until_error(&plan)),
         RunMode::FromStart { is_traced, until } => {
-            on_own_thread(move || from_start(&plan, is_traced, until))
+            on_own_thread(move || from_start(&plan, is_traced, until, None))
         }
     };
     result.map_err(cannot_begin)?
@@ -81,7 +106,7 @@ pub fn trial(plan: Arc<Plan>, goes_on: bool) -> (Option<Run>, Vec<ComputingThrea
                 unproven.extend(turn.unproven);
             }
             let is_wanted = goes_on || unproven.is_empty();
-            is_wanted.then(|| from_checkpoint(&plan, None, checkpoints, &turns).ok())?
+            is_wanted.then(|| from_checkpoint(&plan, None, checkpoints, &turns, None).ok())?
         });
         (run, unproven)
     });
@@ -122,7 +147,7 @@ pub(super) fn begin<'a>(
     is_traced: bool,
     turns: &SharedTurns,
 ) -> Result<Simulation<'a>, Error> {
-    resume_or_begin(None, plan, is_traced, turns)
+    resume_or_begin(None, plan, is_traced, turns, None)
 }
 
 pub(super) fn resume_or_begin<'a>(
@@ -130,11 +155,15 @@ pub(super) fn resume_or_begin<'a>(
     plan: &'a Plan,
     is_traced: bool,
     turns: &SharedTurns,
+    residency: Option<&Residency>,
 ) -> Result<Simulation<'a>, Error> {
     host_check::require(plan.machines.hides_host)?;
     let mut run =
         restored.map_or_else(|| Simulation::new(plan, is_traced), Ok).map_err(cannot_begin)?;
     run.supervisor.share_endless_turns(turns);
+    if let Some(residency) = residency {
+        run.supervisor.allow_residents(&run.state.kernel, residency);
+    }
     Ok(run)
 }
 
@@ -142,10 +171,13 @@ fn from_start(
     plan: &Plan,
     is_traced: bool,
     until: Option<(WorldTime, PathBuf)>,
+    residency: Option<&Residency>,
 ) -> Result<Run, Error> {
     let until = until.as_ref().map(|(time, folder)| (*time, folder.as_path()));
     let turns = SharedTurns::default();
-    attempts(&turns, |_| begin(plan, is_traced, &turns)?.run(until, &mut |_, _| {}))
+    attempts(&turns, |_| {
+        resume_or_begin(None, plan, is_traced, &turns, residency)?.run(until, &mut |_, _| {})
+    })
 }
 
 /// Begins at the nearest checkpoint, and leaves new ones only at these times of the plan.
@@ -154,11 +186,12 @@ fn saving_at(
     checkpoint_times: &BTreeSet<WorldTime>,
     is_traced: bool,
     checkpoints: &mut Checkpoints,
+    residency: Option<&Residency>,
 ) -> Result<Run, Error> {
     attempts_with(checkpoints, plan, |checkpoints, turns| {
         let restored = checkpoints.restore(plan, Some(NEVER));
         let is_from_checkpoint = restored.is_some();
-        let mut run = resume_or_begin(restored, plan, is_traced, turns)?;
+        let mut run = resume_or_begin(restored, plan, is_traced, turns, residency)?;
         run.checkpoint_times.clone_from(checkpoint_times);
         let mut run = run.run(None, &mut |run, wanted| {
             if let Some(until) = wanted.filter(|time| run.checkpoint_times.remove(time)) {
@@ -170,9 +203,13 @@ fn saving_at(
     })
 }
 
-fn in_sweep(plan: &Arc<Plan>, checkpoints: &mut Checkpoints) -> Result<Run, Error> {
+fn in_sweep(
+    plan: &Arc<Plan>,
+    checkpoints: &mut Checkpoints,
+    residency: Option<&Residency>,
+) -> Result<Run, Error> {
     let times = plan.times();
-    let run = saving_at(plan, &times, false, checkpoints);
+    let run = saving_at(plan, &times, false, checkpoints, residency);
     checkpoints.keep_only_for([plan, plan]);
     checkpoints.keep_only_nearest(&times);
     run
@@ -193,6 +230,7 @@ fn from_checkpoint(
     common: Option<Arc<BTreeSet<u64>>>,
     checkpoints: &mut Checkpoints,
     turns: &SharedTurns,
+    residency: Option<&Residency>,
 ) -> Result<Run, Error> {
     // A run that explores has to pass through all of its last branch.
     let latest = match (&common, plan.branches.last()) {
@@ -201,7 +239,7 @@ fn from_checkpoint(
     };
     let restored = checkpoints.restore(plan, latest);
     let is_from_checkpoint = restored.is_some();
-    let mut run = resume_or_begin(restored, plan, false, turns)?;
+    let mut run = resume_or_begin(restored, plan, false, turns, residency)?;
     run.common = common;
     let mut run = run.run(None, &mut |run, wanted| save_if_due(run, wanted, plan, checkpoints))?;
     run.outcome.is_from_checkpoint = is_from_checkpoint;
@@ -230,8 +268,10 @@ fn candidate(
     last_stage: Stage,
     checkpoints: &mut Checkpoints,
     turns: &SharedTurns,
+    residency: Option<&Residency>,
 ) -> Result<Run, Error> {
-    let mut run = resume_or_begin(checkpoints.restore(plan, Some(NEVER)), plan, false, turns)?;
+    let mut run =
+        resume_or_begin(checkpoints.restore(plan, Some(NEVER)), plan, false, turns, residency)?;
     run.last_stage = last_stage;
     run.checkpoint_times = plan.times();
     run.checkpoint_times.insert(WorldTime::ZERO + plan.world.fault_time);
@@ -285,7 +325,7 @@ fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) -> Option<Outcome> {
     let _ = attempts(&turns, |_| begin(plan, false, &turns)?.run(None, &mut |_, _| {}));
     loop {
         let restored = checkpoints.restore_at_step(plan, wanted);
-        let result = resume_or_begin(restored, plan, false, &turns).and_then(|mut run| {
+        let result = resume_or_begin(restored, plan, false, &turns, None).and_then(|mut run| {
             run.supervisor.attach(Rc::clone(&link));
             run.run(None, &mut |run, entry_time| {
                 // That entry has left the timeline already, so a run from here would lack it.

@@ -103,6 +103,7 @@ use self::history::ClientHistory;
 pub(crate) use self::job_process::{end_job_process, run_in_job_process};
 pub use self::job_process::{serve_as_job, use_job_processes};
 pub use self::jobs::{Job, Jobs, Role};
+pub(crate) use self::launch::distrust_residents;
 pub use self::launch::{check_machine, debug, simulate, trial};
 pub use self::lifecycle::{Lifecycle, RecordedRun, RunSetup};
 pub(crate) use self::nodes::Nodes;
@@ -359,6 +360,7 @@ fn kernel_config(plan: &Plan, rules: &Rules, is_traced: bool) -> io::Result<Conf
         computing_threads: plan.threads.computing.clone(),
         has_host_on_disk: plan.machines.has_host_on_disk,
         hides_host: plan.machines.hides_host,
+        separates_addresses: plan.machines.separates_addresses,
         conditions: plan.conditions.clone(),
         missing_features: plan.machines.missing_features,
         processors: plan.machines.processors,

@@ -36,7 +36,8 @@ fn visit_calls(
     let mut lines = Vec::new();
     for &(time, thread) in calls {
         let resumed = untouched.take().or_else(|| {
-            resume_or_begin(checkpoints.restore_at_step(plan, u64::MAX), plan, false, turns).ok()
+            resume_or_begin(checkpoints.restore_at_step(plan, u64::MAX), plan, false, turns, None)
+                .ok()
         });
         let Some(mut run) = resumed else { break };
         if run.go_until(time, &mut |_, _| {}).is_err() || run.supervisor.is_cancelled() {

@@ -56,6 +56,8 @@ pub fn simulate(_: &Arc<Plan>, _: RunMode) -> Result<Run, Error> {
     Err(unsupported())
 }
 
+pub(crate) fn distrust_residents() {}
+
 pub fn trial(_: Arc<Plan>, _: bool) -> (Option<Run>, Vec<ComputingThreads>) {
     (None, Vec::new())
 }

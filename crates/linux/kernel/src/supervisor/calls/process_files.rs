@@ -115,6 +115,11 @@ fn real_file(call: &Call<'_>, task: Task, names: &[&str]) -> Option<PathBuf> {
         (["cmdline" | "comm"], _) if task.is_docker_init => None,
         (["comm"], Some(thread)) => Some(call.tracees[thread].host_proc().join("comm")),
         ([name], _) if REAL_FILES.contains(name) || *name == "exe" => {
+            if matches!(*name, "cmdline" | "environ") {
+                call.tracees[call.kernel.processes.running_thread(task.process)]
+                    .tracee
+                    .update_real_memory();
+            }
             Some(call.host_proc_of(task.process).join(name))
         }
         _ => None,

@@ -13,8 +13,9 @@ use super::grid::Scope;
 use super::paths::shown_path;
 use super::survey::Survey;
 
-/// Makes the baseline. Returns whether the caller is root, and the command works only as root, at once
-/// or when it runs again. Otherwise it gets an ordinary user, and so the same sweep on any machine.
+/// Makes the baseline. Returns whether the caller is root, and the command works only as root: at once,
+/// when it runs again, or after an interruption. Otherwise it gets an ordinary user, and so the same
+/// sweep on any machine.
 pub(super) fn needs_root(crash: &CrashPlan, plan: &Plan) -> Result<bool, Error> {
     plan.check()?;
     let ordinary = Baseline::measure(crash, plan);
@@ -27,10 +28,17 @@ pub(super) fn needs_root(crash: &CrashPlan, plan: &Plan) -> Result<bool, Error> 
     let mut as_root = plan.clone();
     as_root.machines.user = User::Root;
     match ordinary {
-        Ok(baseline) if works_again(&baseline) => Ok(false),
+        Ok(baseline) if works_again(&baseline) && !locks_out_owner(&baseline.run) => Ok(false),
         Ok(_) => Ok(Baseline::measure(crash, &as_root).is_ok_and(|it| works_again(&it))),
         Err(error) => Baseline::measure(crash, &as_root).map(|_| true).map_err(|_| error),
     }
+}
+
+/// Tools for root create a secret file without any permission. Only root can open one that a kill
+/// has left so.
+fn locks_out_owner(run: &UndisturbedRun) -> bool {
+    const OWNER_READS_OR_WRITES: u32 = 0o600;
+    run.operations.iter().filter_map(|it| it.permissions).any(|it| it & OWNER_READS_OR_WRITES == 0)
 }
 
 /// Whether the command keeps lines in a buffer that it would print at once to a terminal. A user

@@ -34,6 +34,8 @@ pub struct FileOperation {
     pub inode: u64,
     /// The file's length before the operation.
     pub old_len: u64,
+    /// Those of the file that gets or loses a name.
+    pub permissions: Option<u32>,
     /// What a write or an allocation is asked to cover. A truncation has the new length at both ends.
     pub bytes: Range<u64>,
     pub result: OperationResult,

@@ -318,4 +318,7 @@ fn a_tool_for_root_runs_as_root_if_its_caller_is() {
     crash(&folder, &["--faults", "kill", UNJUDGED]).expect_code(if is_root { 0 } else { 2 });
     let folder = require!(project("echo new >> data && chown 7 data"));
     crash(&folder, &["--faults", "kill", UNJUDGED]).expect_code(if is_root { 0 } else { 3 });
+    // Only root can write to a copy that a kill has left without its mode.
+    let folder = require!(project("umask 777 && cat data > copy && chmod 644 copy"));
+    crash(&folder, &["--faults", "kill"]).expect_code(if is_root { 0 } else { 1 });
 }

@@ -89,6 +89,7 @@ impl Storage {
             };
             operation.inode = self.tree[id].number;
             operation.old_len = self.tree[id].len();
+            operation.permissions = Some(self.tree[id].permissions);
         })
     }
 
@@ -127,6 +128,7 @@ impl Storage {
             from: None,
             inode: 0,
             old_len: 0,
+            permissions: None,
             bytes: 0..0,
             result: OperationResult::Unfinished,
             printed_bytes: world.printed.bytes,

@@ -30,12 +30,7 @@ fn addresses_repeat_for_each_kind_of_program_and_limit_of_the_stack() {
             let lines = printed(&command, 0);
             assert_eq!(lines, printed(&command, 1), "{flags:?}");
             let stack = lines.last().unwrap();
-            assert!(
-                stack.contains("fffff000 ")
-                    && stack.starts_with("7e")
-                    && stack.ends_with("[stack]"),
-                "{stack}"
-            );
+            assert!(stack.contains("-7efebffff000 ") && stack.ends_with("[stack]"), "{stack}");
         }
     }
 }

@@ -257,7 +257,7 @@ impl Layout {
         tracee.memory().write(self.stack.pointer, &self.stack.bytes)?;
         *tracee.registers_mut() =
             user_regs_struct { rip: self.first_instruction, rsp: self.stack.pointer, ..registers };
-        tracee.placement = Some(Placement::below(self.vdso..self.vdso + len));
+        tracee.placement = Some(Placement::below(self.vdso..self.vdso + len, self.top));
         Ok(self.vdso + code_offset)
     }
 

@@ -49,12 +49,14 @@ const FIXED_FLAGS: i32 = libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE;
 pub(super) struct Placement {
     /// Only a hint leads beyond this.
     end: u64,
+    /// The end of the stack.
+    top: u64,
     taken: Arc<Mutex<Ranges>>,
 }
 
 impl Placement {
-    pub(super) fn below(mapping: Range<u64>) -> Placement {
-        let placement = Placement { end: mapping.start, taken: Arc::default() };
+    pub(super) fn below(mapping: Range<u64>, top: u64) -> Placement {
+        let placement = Placement { end: mapping.start, top, taken: Arc::default() };
         placement.taken().insert(mapping);
         placement
     }
@@ -62,7 +64,7 @@ impl Placement {
     /// For a child that was made with these flags of `clone`.
     pub(super) fn for_child(&self, flags: u64) -> Placement {
         match flags as i32 & libc::CLONE_VM {
-            0 => Placement { end: self.end, taken: Arc::default() },
+            0 => Placement { taken: Arc::default(), ..*self },
             _ => self.clone(),
         }
     }
@@ -73,7 +75,7 @@ impl Placement {
 
     fn choose(&self, taken: &Ranges, hint: u64, len: u64, flags: i32) -> nix::Result<u64> {
         let (window, limit) = match flags & libc::MAP_32BIT {
-            0 => (START_OF_MEMORY..self.end, END_OF_MEMORY - MIN_STACK_GAP),
+            0 => (START_OF_MEMORY..self.end, self.top - MIN_STACK_GAP),
             _ => (SECOND_GIGABYTE, SECOND_GIGABYTE.end),
         };
         let len = len.checked_next_multiple_of(PAGE_BYTES).ok_or(Errno::ENOMEM)?;

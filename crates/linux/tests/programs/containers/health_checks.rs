@@ -32,7 +32,7 @@ fn a_health_check_that_begins_in_the_start_period_uses_up_no_retry() {
   api: {command: echo api, depends_on: {store: {condition: service_healthy}}}
   store:
     command: sleep 999
-    healthcheck: {test: '! mkdir /tmp/a || ! sleep 10', retries: 1, start_period: 8s}";
+    healthcheck: {test: '! mkdir /tmp/has-checked || ! sleep 10', retries: 1, start_period: 8s}";
     assert_eq!(output_of(text), ["api"]);
     assert_fails(&text.replace("8s", "2s"), &["store is unhealthy"]);
 }

@@ -102,7 +102,7 @@ fn restart_policies_decide_what_an_exit_means() {
         format!(
             "services:
   app:
-    command: sh -c 'echo start; mkdir /tmp/a 2>&- || mkdir /tmp/b 2>&- || exec sleep 999; {end}'
+    command: sh -c 'echo start; mkdir /tmp/start-1 2>&- || mkdir /tmp/start-2 2>&- || exec sleep 999; {end}'
     init: true
     restart: '{restart}'"
         )

@@ -55,11 +55,17 @@ pub(super) fn run(number: u32, file: &ClusterFile, options: &Options) -> Result<
     for (suffix, mut file) in sized {
         file.set("directory", files.root.to_string_lossy());
         let path = files.path(&format!("cluster{suffix}.toml"));
-        files.write(&path, &file.to_toml().replace(SCRIPT, &campaign.script))?;
+        files.write(&path, &in_one_shell(&file.to_toml()).replace(SCRIPT, &campaign.script))?;
         campaign.clusters.push(path);
     }
     files.saved_failures("toml").iter().try_for_each(|saved| campaign.try_saved(saved))?;
     campaign.search()
+}
+
+/// Has the shell of each command read the script, which spares a second one. The stamp of saved
+/// failures is that of the commands before this.
+fn in_one_shell(cluster_file: &str) -> String {
+    cluster_file.replace(&format!("exec {SCRIPT}"), &format!("role() {{ . {SCRIPT}; }}; role"))
 }
 
 impl Campaign<'_> {

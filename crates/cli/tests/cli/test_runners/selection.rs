@@ -357,7 +357,9 @@ pub(super) fn check_selection_in_node(command: &str, prefix: &str, case: [&str; 
     begin_change(&folder);
     edit(&folder, "test/cart.test.js", "push(item)", "unshift(item)");
     let added = ["rice", "tea"].map(|item| format!("{prefix}cart > adds {item}"));
-    assert_eq!(chosen(&folder, &format!("--changed base -- {command}")), json!(added));
+    // One run may have only one of the two, which would leave the campaign undecided.
+    let args = format!("--from 1 --runs 4 --changed base -- {command}");
+    assert_eq!(summary(&folder, &args, 0)["chosen"], json!(added));
 
     let [classname, name] = case;
     folder.write("red.xml", &report(classname, name, "failure"));

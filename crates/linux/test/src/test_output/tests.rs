@@ -106,6 +106,6 @@ fn the_total_of_each_format_is_read_once() {
     ];
     for (name, expected) in totals {
         let (_, text) = SAMPLES.iter().find(|it| it.0 == name).unwrap();
-        assert_eq!(TestOutput::of(&lines(text)).total(), expected, "{name}");
+        assert_eq!(TestOutput::of(lines(text)).total(), expected, "{name}");
     }
 }

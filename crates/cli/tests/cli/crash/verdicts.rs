@@ -229,15 +229,20 @@ fn a_step_that_a_second_run_never_makes_up_for_is_no_pass() {
         (once("ln -sfn begun now"), "kill", 3, None),
         ("mkdir -p begun; ln -sfn data new".to_owned(), "kill,power-loss", 0, None),
         ("mkdir -p begun; ln -s data $(date +%s.%N)".to_owned(), "kill,power-loss", 0, None),
+        ("d=$(mktemp -d d.XXXXXX); chmod 755 $d; ln -sfn data new".to_owned(), "kill", 0, None),
+        ("mkdir app && ln -s ../data app/link".to_owned(), "kill", 3, None),
         (format!("{late_mode}; chmod $mode data"), "power-loss", 1, Some("wrong-mode")),
         (format!("{late_mode}; sync .; chmod $mode data"), "io-error", 1, Some("wrong-mode")),
         (format!("{late_mode}; chmod $mode data || true"), "io-error", 0, None),
         (relink.to_owned(), "power-loss", 1, Some("lost-link")),
         (relink.to_owned(), "io-error", 1, Some("lost-link")),
         (format!("mkdir begun || exit; {relink}"), "kill", 3, None),
+        (format!("echo new >> data; {}", relink.replace("now", "logs")), "kill", 3, None),
     ] {
         let folder = require!(project(&script));
-        std::os::unix::fs::symlink("data", folder.join("now")).unwrap();
+        for link in ["now", "logs"] {
+            std::os::unix::fs::symlink("data", folder.join(link)).unwrap();
+        }
         let run = crash(&folder, &["--faults", fault, "--format", "json"]);
         let first = &run.json_lines()[0]["report"];
         assert_eq!(first["known_failure"].as_str(), name, "{script}\n{run}");

@@ -42,13 +42,28 @@ pub(super) fn find(
     pass: &mut Pass,
 ) -> Option<Finding> {
     let has_worked = files.reference.has_worked(second_run);
-    for path in files.paths().into_iter().filter(|path| !files.reference.is_incidental(path)) {
-        let Some(shortfall) = lasting_shortfall(files, path, second_run, cause) else { continue };
-        // A second run that fails tells its user that the work is not done.
-        if !has_worked && shortfall == Shortfall::Unchanged {
+    let expected = &files.reference.once.end.files;
+    for path in files.paths() {
+        let is_link_or_folder = |it: FileVersion| missing(&it.kind).is_some();
+        // A log or a cache may come and go, but the link or the folder that leads to it has to stay.
+        let is_incidental = files.reference.is_incidental(path);
+        if is_incidental && !expected.original(path).is_some_and(is_link_or_folder) {
             continue;
         }
-        match certain_loss(files, path, shortfall, second_run, cause.fault).filter(|_| has_worked) {
+        let Some(shortfall) = lasting_shortfall(files, path, second_run, cause) else { continue };
+        // A second run that fails tells its user that the work is not done, unless it always fails so.
+        let fails_as_usual = || {
+            let twice = files.reference.twice();
+            twice.is_some_and(|run| run.end.ending.status == second_run.ending.status)
+        };
+        if !has_worked
+            && shortfall == Shortfall::Unchanged
+            && !(expected.get(path).is_some_and(is_link_or_folder) && fails_as_usual())
+        {
+            continue;
+        }
+        let loss = certain_loss(files, path, shortfall, second_run, cause.fault);
+        match loss.filter(|_| has_worked && !is_incidental) {
             Some(lost) => {
                 let kind = FindingKind::LostMetadata(lost);
                 return Some(Finding::new(
@@ -84,9 +99,13 @@ fn lasting_shortfall(
     }
     let is_same_in = |run: &Observation| shortfall_in(run).as_ref() == Some(&shortfall);
     let differs = |run: &ReferenceRun| !is_same_in(&run.end);
+    // A name with a time or a random part is another in each run.
+    let has_own_name = || {
+        before.is_some() || reference.varied().is_none_or(|run| run.end.files.get(path).is_some())
+    };
     let is_lasting = is_same_in(second_run)
         && reference.twice().as_deref().is_some_and(differs)
-        // A name with a time or a random part is another in each run.
+        && has_own_name()
         && (shortfall != Shortfall::Unchanged || reference.varied().as_deref().is_none_or(differs));
     is_lasting.then_some(shortfall)
 }

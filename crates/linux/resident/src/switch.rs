@@ -105,7 +105,10 @@ pub(crate) unsafe fn leave_program(info: &siginfo_t, context: &ucontext_t) {
         // SAFETY: the host has found that Linux allows `rdfsbase`, and the frame is Linux's.
         unsafe {
             asm!("rdfsbase {}", out(reg) registers.fs_base, options(nomem, nostack, preserves_flags));
-            vectors.take_from_frame(context.uc_mcontext.fpregs.cast());
+            // With musl the field `fpregs` has no name. It follows the general registers.
+            let after = ptr::from_ref(&context.uc_mcontext)
+                .byte_add(size_of_val(&context.uc_mcontext.gregs));
+            vectors.take_from_frame(*after.cast::<*const u8>());
         }
     }
     // SAFETY: `enter` has saved all that its caller needs, and the handler has nothing to drop.

@@ -7,6 +7,8 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::subject::{RunFor, Schedule as _, Subject as _};
 use quorate_linux::host_check::{self, Status};
+use quorate_run_core::plan::run_mode::{RunMode, Stage};
+use quorate_run_core::simulation::simulate;
 use quorate_testing::need;
 
 use crate::processes_and_processor::compile;
@@ -37,8 +39,9 @@ pub(crate) fn compare(program: &str, arguments: &str) {
          command = 'cd {{data}}; [ {{id}} = 0 ] && exec {program} idle; sleep 0.02; exec {program} {arguments}'"
     ));
     let plan = Arc::new(cluster.schedule(Seed(1)));
-    let purposes = [RunFor::Unconfirmed, RunFor::QuickVerdict, RunFor::QuickVerdict];
-    let quick = purposes.map(|purpose| plan.run(purpose).unwrap());
+    let saving = RunMode::Candidate { best: Arc::clone(&plan), last_stage: Stage::Checks };
+    let modes = [RunMode::Unconfirmed, saving.clone(), saving];
+    let quick = modes.map(|mode| simulate(&plan, mode).unwrap().outcome);
     let judged = plan.run(RunFor::Verdict).unwrap();
     assert!(!judged.had_residents);
     for run in &quick {

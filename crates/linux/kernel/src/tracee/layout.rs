@@ -96,6 +96,10 @@ impl Tracee {
         addresses: Addresses,
     ) -> nix::Result<u64> {
         self.finish(tracer);
+        if self.space.process == self.tid {
+            // A child may still have the old memory, which is no longer that of this process.
+            self.stay_real();
+        }
         *self = Tracee {
             space: RealSpace::new(self.tid, addresses.top),
             ..Tracee::stopped(self.tid, 0)?

@@ -8,7 +8,7 @@ use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 use quorate_resident::{Host, Space};
 
-use super::Residents;
+use super::{Residents, SpaceId};
 use crate::PAGE_BYTES;
 
 /// Most paths are shorter, and take one read.
@@ -20,8 +20,8 @@ const MAX_STRING_BYTES: usize = 4096;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Memory {
     thread: Pid,
-    /// The process whose copy has the memory while that is resident.
-    resident: Option<Pid>,
+    /// While this is resident, its copy has the memory.
+    space: Option<SpaceId>,
 }
 
 fn remote(parts: &[(u64, usize)]) -> Vec<RemoteIoVec> {
@@ -42,18 +42,18 @@ fn copy_parts(parts: &[(u64, usize)], mut copy: impl FnMut(u64, Range<usize>) ->
 }
 
 impl Memory {
-    pub(super) fn of(thread: Pid, process: Pid) -> Memory {
-        Memory { thread, resident: Some(process) }
+    pub(super) fn of(thread: Pid, space: SpaceId) -> Memory {
+        Memory { thread, space: Some(space) }
     }
 
     /// That of the real process, even if it is resident.
     pub(super) fn real(thread: Pid) -> Memory {
-        Memory { thread, resident: None }
+        Memory { thread, space: None }
     }
 
     fn in_copy<T>(self, work: impl FnOnce(&mut Space, &Host) -> T) -> Option<T> {
-        let process = self.resident?;
-        Residents::with(|it| it.memory_of(process).map(|(space, host)| work(space, host)))
+        let id = self.space?;
+        Residents::with(|it| it.memory_of(id).map(|(space, host)| work(space, host)))
     }
 
     /// Returns the number of bytes before the first bad address.

@@ -70,7 +70,7 @@ use self::placement::Placement;
 pub use self::processors::ProcessorClaim;
 pub(crate) use self::registers::general_register;
 pub use self::resident::Residency;
-use self::resident::{Ahead, Reach, RealSpace, Residents};
+use self::resident::{Ahead, Reach, RealSpace, Residents, SpaceId};
 pub(crate) use self::shared_memory::MemoryCopies;
 pub use self::tracer::adopt_orphans;
 pub(crate) use self::tracer::{Stop, Tracer};
@@ -132,7 +132,7 @@ impl Tracee {
     }
 
     pub(crate) fn memory(&self) -> Memory {
-        Memory::of(self.tid, self.space.process)
+        Memory::of(self.tid, self.space.id)
     }
 
     /// The descriptors that its process has in Linux.

@@ -28,7 +28,7 @@ pub enum RunMode {
         /// folder.
         until: Option<(WorldTime, PathBuf)>,
     },
-    /// The same without a trace. Like the other runs without one below, it may have resident processes.
+    /// The same without a trace, but it may have resident processes.
     Unconfirmed,
     /// A traced run begins at the nearest of the calling thread's checkpoints, which all have to be
     /// of traced runs. It leaves one at each of these times of its plan, where a twin will begin.

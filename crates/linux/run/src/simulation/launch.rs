@@ -20,7 +20,7 @@ use quorate_linux::supervisor::{EndlessTurn, EndlessTurns, Residency};
 use super::agenda::Phase;
 use super::checkpoints::Checkpoints;
 use super::outcome::conclude_aborted;
-use super::threads::{on_own_thread, with_checkpoints};
+use super::threads::{drop_checkpoints, on_own_thread, with_checkpoints};
 use super::{PAUSE_STEPS, Run, Simulation};
 use crate::plan::Plan;
 use crate::plan::run_mode::{RunMode, Stage};
@@ -33,7 +33,15 @@ pub(super) type SharedTurns = Rc<RefCell<EndlessTurns>>;
 
 /// Runs a plan. The error says why it cannot be run.
 pub fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
-    let residency = Residency::new();
+    // Campaigns and the shrinker confirm their failures. Other callers believe them.
+    let is_confirmed = matches!(
+        mode,
+        RunMode::Unconfirmed
+            | RunMode::InSweep
+            | RunMode::Candidate { .. }
+            | RunMode::FromCheckpoint { common: Some(_) }
+    );
+    let residency = Residency::new().filter(|_| is_confirmed);
     let result = simulate_with(plan, mode.clone(), residency.clone());
     match result {
         _ if !residency.is_some_and(|it| it.was_used()) => result,
@@ -42,13 +50,17 @@ pub fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
             Ok(run)
         }
         Err(_) if Cancellation::current().is_due() => result,
-        // An error counts only if ptrace alone has it too.
-        Err(_) => simulate_with(plan, mode, None),
+        // An error counts only if ptrace alone has it too, and a checkpoint may have its cause.
+        Err(_) => {
+            drop_checkpoints();
+            simulate_with(plan, mode, None)
+        }
     }
 }
 
 pub(crate) fn distrust_residents() {
     Residency::distrust();
+    drop_checkpoints();
 }
 
 fn simulate_with(

@@ -116,9 +116,7 @@ fn real_file(call: &Call<'_>, task: Task, names: &[&str]) -> Option<PathBuf> {
         (["comm"], Some(thread)) => Some(call.tracees[thread].host_proc().join("comm")),
         ([name], _) if REAL_FILES.contains(name) || *name == "exe" => {
             if matches!(*name, "cmdline" | "environ") {
-                call.tracees[call.kernel.processes.running_thread(task.process)]
-                    .tracee
-                    .update_real_memory();
+                call.tracees[call.kernel.processes.running_thread(task.process)].tracee.stay_real();
             }
             Some(call.host_proc_of(task.process).join(name))
         }

@@ -19,7 +19,9 @@
 //!
 //! A wild access faults as it would in the real process, unless it hits quorate's own memory, which
 //! lies gigabytes away at random addresses. Without protection keys it can also hit that of another
-//! resident. So ptrace alone confirms each failure, and repeats some of the passes.
+//! resident. So ptrace alone confirms each failure, and repeats some of the passes. That is also
+//! all that notices a call through the `vsyscall` page, which Linux does not dispatch. No C library has
+//! made those since 2011.
 
 mod mapped_files;
 mod memory_copy;
@@ -36,7 +38,7 @@ use nix::sys::ptrace;
 use quorate_resident::{Exit, Vectors};
 use syscalls::Sysno;
 
-pub(super) use self::patience::RealSpace;
+pub(super) use self::patience::{RealSpace, SpaceId};
 pub(super) use self::reach::Reach;
 pub(super) use self::residents::Residents;
 use super::breakpoints::TRAP_FLAG;
@@ -156,6 +158,12 @@ impl Tracee {
         Residents::with(|it| it.before_call(&self.space, &Reach::Fork));
     }
 
+    /// Leaves its memory to Linux for good, which may then read it at any time.
+    pub(crate) fn stay_real(&self) {
+        self.evict();
+        self.space.bar();
+    }
+
     /// Ends the stay of its process, if that is resident.
     pub(super) fn evict(&self) {
         Residents::with(|it| it.move_out(&self.space));
@@ -187,7 +195,7 @@ impl Tracee {
             return None;
         }
         Residents::with(|residents| {
-            let (space, host) = residents.memory_of(self.space.process)?;
+            let (space, host) = residents.memory_of(self.space.id)?;
             if self.ahead.is_none() {
                 let vectors = Vectors::of(self.tid.as_raw()).ok()?;
                 self.ahead =

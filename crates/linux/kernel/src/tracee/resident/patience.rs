@@ -36,9 +36,14 @@ static PATIENCE: Mutex<BTreeMap<Program, i32>> = Mutex::new(BTreeMap::new());
 /// A path, and the machine's addresses: one program can be a busy server and an idle client.
 type Program = (PathBuf, u64);
 
+/// That of a process would not do: it gets another space with each program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::tracee) struct SpaceId(u64);
+
 /// The memory of a real process, as its threads share it.
 #[derive(Debug)]
 pub(in crate::tracee) struct RealSpace {
+    pub(in crate::tracee) id: SpaceId,
     /// The process that has made it.
     pub(in crate::tracee) process: Pid,
     /// Where its stack begins.
@@ -61,7 +66,9 @@ pub(super) struct Stay {
 
 impl RealSpace {
     pub(in crate::tracee) fn new(process: Pid, top: u64) -> Arc<RealSpace> {
-        Arc::new(RealSpace { process, top, missed: 0.into(), next_look: FIRST_LOOK.into() })
+        static COUNT: AtomicU64 = AtomicU64::new(0);
+        let id = SpaceId(COUNT.fetch_add(1, Relaxed));
+        Arc::new(RealSpace { id, process, top, missed: 0.into(), next_look: FIRST_LOOK.into() })
     }
 
     /// That of a child which has a copy of it.
@@ -101,6 +108,11 @@ impl RealSpace {
     pub(super) fn begin_stay(&self) {
         self.missed.store(0, Relaxed);
         self.next_look.store(FIRST_LOOK, Relaxed);
+    }
+
+    /// Keeps it from moving in again.
+    pub(super) fn bar(&self) {
+        self.next_look.store(u64::MAX, Relaxed);
     }
 
     fn own_pages(&self) -> Option<u64> {

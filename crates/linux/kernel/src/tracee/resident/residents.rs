@@ -5,13 +5,12 @@ use std::cell::RefCell;
 use std::io;
 use std::sync::{Arc, Weak};
 
-use nix::unistd::Pid;
 use quorate_resident::{Host, Space};
 
 use super::mapped_files::MappedFiles;
 use super::memory_copy::{ALL, MemoryCopy};
 use super::patience::Stay;
-use super::{Reach, RealSpace};
+use super::{Reach, RealSpace, SpaceId};
 use crate::PAGE_BYTES;
 use crate::tracee::memory_map::mappings_of;
 use crate::tracee::{Mapping, Tracer};
@@ -35,7 +34,7 @@ pub(in crate::tracee) struct Residents {
 struct Resident {
     /// It ends with the last thread of the process.
     owner: Weak<RealSpace>,
-    process: Pid,
+    id: SpaceId,
     copy: MemoryCopy,
     stay: Stay,
     last_turn: u64,
@@ -54,7 +53,7 @@ impl Residents {
         tracer: &mut Tracer,
     ) -> Option<u32> {
         self.turns += 1;
-        if may_move_in && self.position(space.process).is_none() {
+        if may_move_in && self.position(space.id).is_none() {
             let stay = space.note_stop()?;
             if self.host.is_none() {
                 self.host = Host::claim().inspect_err(|_| tracer.residency = None).ok();
@@ -63,21 +62,21 @@ impl Residents {
             self.move_in(space, stay).ok()?;
             tracer.residency.as_ref()?.note_use();
         }
-        let position = self.position(space.process)?;
+        let position = self.position(space.id)?;
         self.all[position].last_turn = self.turns;
         self.all[position].stay.note_stop();
         self.host.as_ref().map(Host::ticks)
     }
 
     /// The memory of a process, if that is resident.
-    pub(in crate::tracee) fn memory_of(&mut self, process: Pid) -> Option<(&mut Space, &mut Host)> {
-        let position = self.position(process)?;
+    pub(in crate::tracee) fn memory_of(&mut self, id: SpaceId) -> Option<(&mut Space, &mut Host)> {
+        let position = self.position(id)?;
         Some((&mut self.all[position].copy.space, self.host.as_mut()?))
     }
 
     /// Gives the real process what Linux needs for a call.
     pub(in crate::tracee) fn before_call(&mut self, space: &RealSpace, reach: &Reach) {
-        let (Some(position), Some(host)) = (self.position(space.process), &self.host) else {
+        let (Some(position), Some(host)) = (self.position(space.id), &self.host) else {
             return space.note_call(reach);
         };
         let Resident { copy, stay, .. } = &mut self.all[position];
@@ -99,7 +98,7 @@ impl Residents {
 
     /// Takes over what that call has changed.
     pub(in crate::tracee) fn after_call(&mut self, space: &RealSpace, reach: &Reach) {
-        let (Some(position), Some(host)) = (self.position(space.process), &self.host) else {
+        let (Some(position), Some(host)) = (self.position(space.id), &self.host) else {
             return;
         };
         let copy = &mut self.all[position].copy;
@@ -125,7 +124,7 @@ impl Residents {
     /// Repeats a change that the tracer has made to the real process's code.
     pub(in crate::tracee) fn write_code(&mut self, space: &RealSpace, address: u64, bytes: &[u8]) {
         if self
-            .memory_of(space.process)
+            .memory_of(space.id)
             .is_some_and(|(own, host)| own.overwrite(host, address, bytes).is_err())
         {
             self.lose(space);
@@ -135,18 +134,18 @@ impl Residents {
     /// The memory that a resident process has written to, which the real one may not have yet.
     pub(in crate::tracee) fn written_bytes(&self, space: &RealSpace) -> u64 {
         let pages =
-            self.position(space.process).and_then(|it| self.all[it].copy.written_pages(ALL).ok());
+            self.position(space.id).and_then(|it| self.all[it].copy.written_pages(ALL).ok());
         pages.map_or(0, |it| it.len() as u64 * PAGE_BYTES)
     }
 
     pub(super) fn note_long_turn(&mut self, space: &RealSpace) {
-        if let Some(position) = self.position(space.process) {
+        if let Some(position) = self.position(space.id) {
             self.all[position].stay.note_long_turn();
         }
     }
 
     pub(super) fn move_out(&mut self, space: &RealSpace) {
-        if let Some(position) = self.position(space.process) {
+        if let Some(position) = self.position(space.id) {
             self.evict(position);
         }
     }
@@ -154,7 +153,7 @@ impl Residents {
     /// Records that the real process can no longer be brought to the state that it should have.
     pub(super) fn lose(&mut self, space: &RealSpace) {
         self.has_lost_one = true;
-        if let Some(position) = self.position(space.process) {
+        if let Some(position) = self.position(space.id) {
             self.all.swap_remove(position).stay.give_up();
         }
     }
@@ -173,9 +172,8 @@ impl Residents {
         (self.host, self.has_lost_one) = (None, false);
     }
 
-    /// Linux uses the id of an ended process again.
-    fn position(&self, process: Pid) -> Option<usize> {
-        self.all.iter().position(|it| it.process == process && it.owner.strong_count() > 0)
+    fn position(&self, id: SpaceId) -> Option<usize> {
+        self.all.iter().position(|it| it.id == id)
     }
 
     fn move_in(&mut self, space: &Arc<RealSpace>, stay: Stay) -> io::Result<()> {
@@ -191,13 +189,7 @@ impl Residents {
         copy.follow(&mappings, &mut self.files)?;
         space.begin_stay();
         let owner = Arc::downgrade(space);
-        self.all.push(Resident {
-            owner,
-            process: space.process,
-            copy,
-            stay,
-            last_turn: self.turns,
-        });
+        self.all.push(Resident { owner, id: space.id, copy, stay, last_turn: self.turns });
         Ok(())
     }
 

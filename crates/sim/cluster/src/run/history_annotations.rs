@@ -1,11 +1,9 @@
-//! Adds what a reader needs to a run's history and trace: the faults, and the names of the clients.
+//! Adds what a reader needs to a run's history: the faults, and the names of the clients.
 
 use std::collections::BTreeSet;
 
-use quorate_engine::trace::{Kind, TraceEvent};
-use quorate_engine::{Fault, InjectedFault, ScheduledFault, WorldTime};
+use quorate_engine::{Fault, InjectedFault, WorldTime};
 use quorate_history::{ClientId, EventKind, History, Time};
-use serde::Deserialize as _;
 use serde_json::json;
 
 use super::committed_log_as_watch;
@@ -35,17 +33,6 @@ pub(super) fn name_clients(history: &mut History) {
         }
     }
     history.name_clients(clients.into_iter().map(|it| (it, name_of(it))).collect());
-}
-
-/// The engine calls every node of a fault `n` and its number, as if it were a member.
-pub(super) fn name_clients_in_faults(trace: &mut [TraceEvent], nodes: &[NodeKind]) {
-    for event in trace {
-        if let Kind::Fault { fault, text } | Kind::FaultOver { fault, text } = &mut event.kind
-            && let Ok(scheduled) = ScheduledFault::deserialize(&*fault)
-        {
-            *text = scheduled.fault.describe(&|node| NodeKind::name_among(nodes, node));
-        }
-    }
 }
 
 fn name_of(client: ClientId) -> String {

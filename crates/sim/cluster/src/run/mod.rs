@@ -326,7 +326,7 @@ fn into_outcome(
     marks.extend(world.system().states_by_role.marks(schedule));
     let faults = world.injected_faults();
     let mut trace = world.take_events();
-    history_annotations::name_clients_in_faults(&mut trace, &world.system().nodes);
+    tracing::name_clients_in_faults(&mut trace, &world.system().nodes);
     // A trace ends when its run does, even if it has skipped the last step.
     if let Some(last) = world.last_step()
         && trace.iter().rev().find_map(|event| event.step).is_some_and(|step| step < last.index)

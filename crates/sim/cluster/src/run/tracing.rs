@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_engine::campaign::RunOptions;
 use quorate_engine::campaign::subject::RunFor;
-use quorate_engine::trace::TraceEvent;
-use quorate_engine::{NodeId, Step, pulse};
+use quorate_engine::trace::{Kind, TraceEvent};
+use quorate_engine::{NodeId, ScheduledFault, Step, pulse};
 use quorate_page::long_trace::{PackedEvents, WINDOW_STEPS, Window};
+use serde::Deserialize as _;
 
-use super::history_annotations::name_clients_in_faults;
 use crate::nodes::NodeKind;
 
 pub(crate) enum Tracing {
@@ -67,5 +67,16 @@ impl Tracing {
     pub(super) fn take_packed(&mut self) -> PackedEvents {
         let Tracing::Packed(packed) = self else { return PackedEvents::default() };
         std::mem::take(packed)
+    }
+}
+
+/// The engine calls every node of a fault `n` and its number, as if it were a member.
+pub(super) fn name_clients_in_faults(trace: &mut [TraceEvent], nodes: &[NodeKind]) {
+    for event in trace {
+        if let Kind::Fault { fault, text } | Kind::FaultOver { fault, text } = &mut event.kind
+            && let Ok(scheduled) = ScheduledFault::deserialize(&*fault)
+        {
+            *text = scheduled.fault.describe(&|node| NodeKind::name_among(nodes, node));
+        }
     }
 }

@@ -23,9 +23,9 @@
 //! all that notices a call through the `vsyscall` page, which Linux does not dispatch. No C library has
 //! made those since 2011.
 
+mod accounts;
 mod mapped_files;
 mod memory_copy;
-mod patience;
 mod reach;
 mod residents;
 
@@ -38,7 +38,7 @@ use nix::sys::ptrace;
 use quorate_resident::{Exit, Vectors};
 use syscalls::Sysno;
 
-pub(super) use self::patience::{RealSpace, SpaceId};
+pub(super) use self::accounts::{RealSpace, SpaceId};
 pub(super) use self::reach::Reach;
 pub(super) use self::residents::Residents;
 use super::breakpoints::TRAP_FLAG;

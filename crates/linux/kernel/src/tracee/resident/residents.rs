@@ -7,9 +7,9 @@ use std::sync::{Arc, Weak};
 
 use quorate_resident::{Host, Space};
 
+use super::accounts::Stay;
 use super::mapped_files::MappedFiles;
 use super::memory_copy::{ALL, MemoryCopy};
-use super::patience::Stay;
 use super::{Reach, RealSpace, SpaceId};
 use crate::PAGE_BYTES;
 use crate::tracee::memory_map::mappings_of;

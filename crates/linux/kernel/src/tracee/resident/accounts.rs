@@ -27,11 +27,11 @@ const LONG_TURN_COST: u64 = 1000;
 /// No process moves in before it has made this many calls.
 const FIRST_LOOK: u64 = 4;
 /// A program waits for its cost times 2 to a power, which lies between these.
-const LEAST_PATIENCE: i32 = -6;
-const MOST_PATIENCE: i32 = 16;
+const MIN_WAIT_POWER: i32 = -6;
+const MAX_WAIT_POWER: i32 = 16;
 
 /// That power for each program. It is 0 for a new one.
-static PATIENCE: Mutex<BTreeMap<Program, i32>> = Mutex::new(BTreeMap::new());
+static WAIT_POWERS: Mutex<BTreeMap<Program, i32>> = Mutex::new(BTreeMap::new());
 
 /// A path, and the machine's addresses: one program can be a busy server and an idle client.
 type Program = (PathBuf, u64);
@@ -87,8 +87,8 @@ impl RealSpace {
         let program = (std::fs::read_link(format!("/proc/{}/exe", self.process)).ok()?, self.top);
         let pages = self.own_pages().filter(|it| *it <= MAX_PAGES)?;
         let cost = FIXED_COST + pages / PAGES_PER_STOP;
-        let power = patience().get(&program).copied().unwrap_or(0);
-        let wanted = cost << (power - LEAST_PATIENCE) >> -LEAST_PATIENCE;
+        let power = wait_powers().get(&program).copied().unwrap_or(0);
+        let wanted = cost << (power - MIN_WAIT_POWER) >> -MIN_WAIT_POWER;
         if missed < wanted {
             self.next_look.store(wanted, Relaxed);
             return None;
@@ -144,20 +144,20 @@ impl Stay {
     /// Keeps the program from moving in again.
     pub(super) fn give_up(&mut self) {
         self.saved = 0;
-        patience().insert(self.program.clone(), MOST_PATIENCE);
+        wait_powers().insert(self.program.clone(), MAX_WAIT_POWER);
     }
 }
 
 impl Drop for Stay {
     fn drop(&mut self) {
-        let mut all = patience();
+        let mut all = wait_powers();
         let power = all.entry(std::mem::take(&mut self.program)).or_default();
         let change = match self.saved / self.cost {
             0 => 2,
             1 => 0,
             _ => -2,
         };
-        *power = (*power + change).clamp(LEAST_PATIENCE, MOST_PATIENCE);
+        *power = (*power + change).clamp(MIN_WAIT_POWER, MAX_WAIT_POWER);
     }
 }
 
@@ -169,6 +169,6 @@ fn cost_of(reach: &Reach) -> u64 {
     }
 }
 
-fn patience() -> MutexGuard<'static, BTreeMap<Program, i32>> {
-    PATIENCE.lock().unwrap_or_else(PoisonError::into_inner)
+fn wait_powers() -> MutexGuard<'static, BTreeMap<Program, i32>> {
+    WAIT_POWERS.lock().unwrap_or_else(PoisonError::into_inner)
 }

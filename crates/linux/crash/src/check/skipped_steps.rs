@@ -17,7 +17,7 @@ use quorate_linux::fault_points::PointFault;
 
 use super::comparison::Comparison;
 use super::finding::{Finding, FindingKind, Metadata, Pass};
-use super::reference::{Observation, ReferenceRun};
+use super::reference::{Observation, Reference, ReferenceRun};
 
 /// How a path falls short of what the command makes of it.
 #[derive(PartialEq, Eq)]
@@ -41,41 +41,40 @@ pub(super) fn find(
     cause: Cause,
     pass: &mut Pass,
 ) -> Option<Finding> {
-    let has_worked = files.reference.has_worked(second_run);
-    let expected = &files.reference.once.end.files;
+    let reference = files.reference;
+    let has_worked = reference.has_worked(second_run);
     for path in files.paths() {
-        let is_link_or_folder = |it: FileVersion| missing(&it.kind).is_some();
         // A log or a cache may come and go, but the link or the folder that leads to it has to stay.
-        let is_incidental = files.reference.is_incidental(path);
-        if is_incidental && !expected.original(path).is_some_and(is_link_or_folder) {
+        let is_incidental = reference.is_incidental(path);
+        if is_incidental && !is_link_or_folder(reference.once.end.files.original(path)) {
             continue;
         }
         let Some(shortfall) = lasting_shortfall(files, path, second_run, cause) else { continue };
-        // A second run that fails tells its user that the work is not done, unless it always fails so.
-        let fails_as_usual = || {
-            let twice = files.reference.twice();
-            twice.is_some_and(|run| run.end.ending.status == second_run.ending.status)
-        };
         if !has_worked
             && shortfall == Shortfall::Unchanged
-            && !(expected.get(path).is_some_and(is_link_or_folder) && fails_as_usual())
+            && tells_user(reference, path, second_run)
         {
             continue;
         }
         let loss = certain_loss(files, path, shortfall, second_run, cause.fault);
-        match loss.filter(|_| has_worked && !is_incidental) {
-            Some(lost) => {
-                let kind = FindingKind::LostMetadata(lost);
-                return Some(Finding::new(
-                    kind,
-                    vec![files.harmed(path)],
-                    Some(&second_run.ending),
-                ));
-            }
-            None => _ = pass.undecided.insert(path.to_owned()),
+        if let Some(lost) = loss.filter(|_| has_worked && !is_incidental) {
+            let kind = FindingKind::LostMetadata(lost);
+            return Some(Finding::new(kind, vec![files.harmed(path)], Some(&second_run.ending)));
         }
+        pass.undecided.insert(path.to_owned());
     }
     None
+}
+
+/// Whether the failure of a second run shows that a path is not done. For a link or a folder it has
+/// to differ from how a second run always fails.
+fn tells_user(reference: &Reference, path: &Path, second_run: &Observation) -> bool {
+    !is_link_or_folder(reference.once.end.files.get(path))
+        || reference.twice().is_none_or(|run| run.end.ending.status != second_run.ending.status)
+}
+
+fn is_link_or_folder(version: Option<FileVersion>) -> bool {
+    version.is_some_and(|it| missing(&it.kind).is_some())
 }
 
 /// One that both the fault and the second run leave, and no run without a fault does.

@@ -43,7 +43,7 @@ pub(super) use self::reach::Reach;
 pub(super) use self::residents::Residents;
 use super::breakpoints::TRAP_FLAG;
 use super::filter::{self, Verdict};
-use super::{INT3, NO_CALL, NO_RESULT_YET, SYSCALL_BYTES, Stop, Tracee, Tracer};
+use super::{NO_CALL, NO_RESULT_YET, SYSCALL_BYTES, Stop, Tracee, Tracer};
 
 /// A turn that has lasted for this many ticks may be endless, which only ptrace can find out.
 const MAX_TICKS: u32 = 2;
@@ -236,10 +236,9 @@ impl Tracee {
     /// The stop for a signal that the supervisor may deal with itself. For any other one, the thread
     /// stands before the instruction that will cause it again.
     fn stop_at(&mut self, signal: i32, code: i32) -> Option<Stop> {
-        let is_after_int3 = || self.memory().read(self.breakpoint_address(), 1) == Ok(vec![INT3]);
         match (signal, code) {
             (libc::SIGSEGV, libc::SI_KERNEL) => return Some(Stop::Signal(signal)),
-            (libc::SIGTRAP, libc::SI_KERNEL) if is_after_int3() => {
+            (libc::SIGTRAP, libc::SI_KERNEL) if self.is_after_int3() => {
                 return Some(Stop::Signal(signal));
             }
             // `int 3` and `int 0x80` are as long as `syscall`.

@@ -225,6 +225,8 @@ fn a_step_that_a_second_run_never_makes_up_for_is_no_pass() {
         (once("ln -s data new"), "power-loss", 3, None),
         (once("ln -s data .new"), "kill", 3, None),
         (once("ln data copy"), "kill", 3, None),
+        (once("rm data"), "kill", 3, None),
+        ("mkdir -p begun; rm -f data".to_owned(), "kill,power-loss", 0, None),
         (once("chmod 600 data"), "kill", 3, None),
         (once("ln -sfn begun now"), "kill", 3, None),
         ("mkdir -p begun; ln -sfn data new".to_owned(), "kill,power-loss", 0, None),

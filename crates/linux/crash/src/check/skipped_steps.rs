@@ -7,8 +7,8 @@
 //!
 //! # Limits
 //!
-//! A file that is never removed passes. So does a wrong mode after an error of `chmod` itself, which
-//! programs rightly ignore, since some file systems have no modes.
+//! A wrong mode passes after an error of `chmod` itself, which programs rightly ignore, since some
+//! file systems have no modes.
 
 use std::path::Path;
 
@@ -22,7 +22,7 @@ use super::reference::{Observation, Reference, ReferenceRun};
 /// How a path falls short of what the command makes of it.
 #[derive(PartialEq, Eq)]
 enum Shortfall {
-    /// It is as before the command, which for a new one means missing.
+    /// It is as before the command: a new one is missing, or one that is to go is still there.
     Unchanged,
     /// It is neither as before nor as after.
     Lost(Metadata),
@@ -86,7 +86,14 @@ fn lasting_shortfall(
 ) -> Option<Shortfall> {
     let reference = files.reference;
     let expected = &reference.once.end.files;
-    let (before, after) = (expected.original(path), expected.get(path)?);
+    let before = expected.original(path);
+    let Some(after) = expected.get(path) else {
+        let keeps = |run: &Observation| before.is_some() && run.files.get(path) == before;
+        let is_lasting = keeps(files.found)
+            && keeps(second_run)
+            && reference.twice().is_some_and(|run| !keeps(&run.end));
+        return is_lasting.then_some(Shortfall::Unchanged);
+    };
     let shortfall_in =
         |run: &Observation| shortfall_of(before.as_ref(), &after, run.files.get(path));
     let shortfall = shortfall_in(files.found)?;

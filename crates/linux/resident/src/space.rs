@@ -63,9 +63,9 @@ impl Space {
         Space { regions: Vec::new(), key: Key::allocate() }
     }
 
-    /// In the order of their addresses.
-    pub fn regions(&self) -> &[Region] {
-        &self.regions
+    /// Whether it has a protection key. Only two spaces that both have one cannot reach each other.
+    pub fn is_protected(&self) -> bool {
+        self.key.is_some()
     }
 
     /// The parts of its regions that lie at these addresses.

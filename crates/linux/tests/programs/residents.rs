@@ -78,10 +78,6 @@ fn a_wild_write_is_the_programs_failure() {
     places.into_iter().for_each(assert_faults);
 }
 
-/// Without protection keys only a repetition under ptrace notices that.
 fn a_resident_cannot_write_to_another() {
-    match std::fs::read_to_string("/proc/cpuinfo").unwrap().contains(" ospke") {
-        true => assert_faults("first-machine"),
-        false => assert!(compared("wild first-machine").contains("left == right")),
-    }
+    assert_faults("first-machine");
 }

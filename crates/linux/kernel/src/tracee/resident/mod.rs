@@ -13,15 +13,15 @@
 //! | what cannot be repeated there, such as a trap of its own single step | the process is *lost*, and the run has to begin again |
 //!
 //! Two processes with the same addresses cannot be resident together. So each machine has
-//! [its own](super::layout::Addresses), and its busiest process gets them.
+//! [its own](super::layout::Addresses), and its busiest process gets them. Protection keys keep
+//! residents out of each other's memory. Without those, only one process is resident at a time.
 //!
 //! # Limits
 //!
 //! A wild access faults as it would in the real process, unless it hits quorate's own memory, which
-//! lies gigabytes away at random addresses. Without protection keys it can also hit that of another
-//! resident. So ptrace alone confirms each failure, and repeats some of the passes. That is also
-//! all that notices a call through the `vsyscall` page, which Linux does not dispatch. No C library has
-//! made those since 2011.
+//! lies gigabytes away at random addresses. So ptrace alone confirms each failure, and repeats some of
+//! the passes. That is also all that notices a call through the `vsyscall` page, which Linux does not
+//! dispatch, and which only ancient C libraries use.
 
 mod accounts;
 mod mapped_files;

@@ -179,13 +179,16 @@ impl Residents {
     fn move_in(&mut self, space: &Arc<RealSpace>, stay: Stay) -> io::Result<()> {
         self.forget_ended();
         let mappings = mappings_of(space.process)?;
-        while let Some(rival) = self.all.iter().position(|it| it.is_in_the_way_of(&mappings)) {
+        let mut copy = loop {
+            // An eviction may have freed a key.
+            let copy = MemoryCopy::empty(space.process);
+            let is_rival = |it: &Resident| it.is_in_the_way_of(&copy.space, &mappings);
+            let Some(rival) = self.all.iter().position(is_rival) else { break copy };
             if self.turns - self.all[rival].last_turn < space.missed() {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
             self.evict(rival);
-        }
-        let mut copy = MemoryCopy::empty(space.process);
+        };
         copy.follow(&mappings, &mut self.files)?;
         space.begin_stay();
         let owner = Arc::downgrade(space);
@@ -203,7 +206,10 @@ impl Residents {
 }
 
 impl Resident {
-    fn is_in_the_way_of(&self, mappings: &[Mapping]) -> bool {
-        mappings.iter().any(|it| self.copy.space.regions_in(it.addresses.clone()).next().is_some())
+    /// Whether it has some of a newcomer's addresses, or one of the two could write to the other.
+    fn is_in_the_way_of(&self, newcomer: &Space, mappings: &[Mapping]) -> bool {
+        let own = &self.copy.space;
+        !(own.is_protected() && newcomer.is_protected())
+            || mappings.iter().any(|it| own.regions_in(it.addresses.clone()).next().is_some())
     }
 }

@@ -1,6 +1,8 @@
 //! Searches in a subject that is only a chain of rare steps.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use serde::Serialize;
 
@@ -8,6 +10,8 @@ use super::*;
 use crate::{Nanos, NoiseSeed, ScheduledFault, Stream};
 
 const STEPS: u64 = 6;
+
+static ARE_RESIDENTS_DISTRUSTED: AtomicBool = AtomicBool::new(false);
 
 /// Each step leads one level down with a chance of a tenth, and back to the top otherwise.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
@@ -18,6 +22,8 @@ struct Chain {
     is_unguided: bool,
     /// Its exploring runs say that they began at a checkpoint, and go wrong.
     has_bad_checkpoints: bool,
+    /// Its unconfirmed runs say that they had residents, and pass with another trace.
+    has_bad_residents: bool,
     /// The runs of the seeds 1 and 2 take as many seconds, and that of 3 fails at once.
     fails_ahead: bool,
 }
@@ -96,7 +102,15 @@ impl Schedule for Walk {
             outcome.is_from_checkpoint = true;
             outcome.failure = Some(Failure::of_invariant("a wrong checkpoint".to_owned()));
         }
+        if matches!(purpose, RunFor::Unconfirmed) && self.chain.has_bad_residents {
+            outcome.had_residents = true;
+            outcome.trace_hash.mix(1);
+        }
         Ok(outcome)
+    }
+
+    fn distrust_residents() {
+        ARE_RESIDENTS_DISTRUSTED.store(true, Relaxed);
     }
 }
 
@@ -129,6 +143,7 @@ const DEEP: Chain = Chain {
     step_cost: 1,
     is_unguided: false,
     has_bad_checkpoints: false,
+    has_bad_residents: false,
     fails_ahead: false,
 };
 
@@ -250,6 +265,15 @@ fn a_pooled_search_goes_on_from_the_depth_of_the_other() {
     let alone = finds(BTreeMap::new());
     let pooled = finds([("chain".to_owned(), own)].into());
     assert!(pooled >= alone + 8, "{alone} of 20 campaigns alone, and {pooled} pooled");
+}
+
+#[test]
+fn a_campaign_notices_residents_that_change_its_passes() {
+    let chain = Chain { has_bad_residents: true, is_unguided: true, ..DEEP };
+    let options = options(chain, 1, 25, 1);
+    let mut report = Report::empty(&options);
+    assert_eq!(search(&mut report, BTreeMap::new(), &options).1, None);
+    assert!(report.total().faults[CHECKPOINT_DIFFERED] > 0 && ARE_RESIDENTS_DISTRUSTED.load(Relaxed));
 }
 
 #[test]

@@ -273,7 +273,9 @@ fn a_campaign_notices_residents_that_change_its_passes() {
     let options = options(chain, 1, 25, 1);
     let mut report = Report::empty(&options);
     assert_eq!(search(&mut report, BTreeMap::new(), &options).1, None);
-    assert!(report.total().faults[CHECKPOINT_DIFFERED] > 0 && ARE_RESIDENTS_DISTRUSTED.load(Relaxed));
+    assert!(
+        report.total().faults[CHECKPOINT_DIFFERED] > 0 && ARE_RESIDENTS_DISTRUSTED.load(Relaxed)
+    );
 }
 
 #[test]

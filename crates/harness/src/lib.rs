@@ -47,7 +47,8 @@
 //!   and has to reach the same calls of `run` in the same order.
 //! - Use a plain `#[test]`, and call `run` on its thread. [`Cluster::with_runtime`] takes async code.
 //! - The machines start in your package's folder, and can read your files. Of your environment they
-//!   get `PATH`, `LD_LIBRARY_PATH`, `RUST_LOG` and `RUST_MIN_STACK`.
+//!   get `PATH`, `RUST_LOG`, `RUST_MIN_STACK`, and the folders of `LD_LIBRARY_PATH` that have libraries
+//!   for them.
 //!
 //! # Failures
 //!
@@ -90,6 +91,7 @@ mod assertions;
 mod cluster;
 mod error;
 pub mod faults;
+mod library_path;
 mod machine;
 mod model;
 pub mod operations;

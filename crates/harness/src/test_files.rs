@@ -8,13 +8,15 @@ use std::process::Command;
 use std::{env, fs, io, thread};
 
 use crate::options::variable;
-use crate::platform;
 use crate::role::{self, ENGINE_ARGUMENT, ENGINE_ROLE, ROLE_VARIABLE};
+use crate::{library_path, platform};
 
 const REGRESSIONS_FOLDER: &str = "quorate-regressions";
-/// With the terse format, libtest leaves no line unfinished before the test begins.
-const LIBTEST_FLAGS: [&str; 4] = ["--exact", "--include-ignored", "--nocapture", "--format=terse"];
-const INHERITED_VARIABLES: [&str; 3] = ["LD_LIBRARY_PATH", "RUST_LOG", "RUST_MIN_STACK"];
+/// With the terse format, libtest leaves no line unfinished before the test begins. Without a number
+/// of threads, it makes two dozen calls to count the processors.
+const LIBTEST_FLAGS: [&str; 5] =
+    ["--exact", "--include-ignored", "--nocapture", "--format=terse", "--test-threads=2"];
+const INHERITED_VARIABLES: [&str; 2] = ["RUST_LOG", "RUST_MIN_STACK"];
 
 pub(crate) struct TestFiles {
     /// The test's name, as libtest has it.
@@ -162,9 +164,8 @@ impl TestFiles {
         variables: &BTreeMap<String, String>,
         body: &str,
     ) -> Result<(), String> {
-        let inherited = INHERITED_VARIABLES.map(|name| Some((name.to_owned(), variable(name)?)));
         let mut script = "#!/bin/sh\n".to_owned();
-        for (name, value) in inherited.into_iter().flatten().chain(variables.clone()) {
+        for (name, value) in inherited_variables().chain(variables.clone()) {
             if !is_shell_name(&name) {
                 return Err(format!(
                     "`env` cannot set {name:?}; use letters, digits and _, and begin with no digit"
@@ -176,6 +177,14 @@ impl TestFiles {
         let path = self.root.join(path);
         platform::make_executable(&path).map_err(|error| cannot_use(&path, &error))
     }
+}
+
+fn inherited_variables() -> impl Iterator<Item = (String, String)> {
+    let libraries =
+        variable(library_path::VARIABLE).map(|it| library_path::without_idle_folders(&it));
+    let all = INHERITED_VARIABLES.map(|name| (name, variable(name))).into_iter();
+    all.chain([(library_path::VARIABLE, libraries)])
+        .filter_map(|(name, value)| Some((name.to_owned(), value?)))
 }
 
 /// The name of the calling test, and the arguments with which its executable runs only that test.

@@ -377,6 +377,30 @@ fn a_cluster_that_is_built_wrongly_is_refused_before_any_run() {
 }
 
 #[test]
+fn a_role_searches_only_the_folders_with_a_library_that_it_has_or_could_open() {
+    let package = require!(Package::new());
+    let files = [
+        ("archives", "libstore.rlib"),
+        ("macros", "libserde_derive-fedcba9876543210.so"),
+        ("compiler", "libLLVM.so.22.1-rust-1.95.0-stable"),
+        ("plugins", "libplugin.so"),
+        ("native", "librocksdb-9.so.1"),
+        ("tuned", "glibc-hwcaps"),
+    ];
+    let folders = files.map(|(folder, file)| {
+        let folder = package.path().join(folder);
+        fs::create_dir(&folder).unwrap();
+        fs::write(folder.join(file), "").unwrap();
+        folder.display().to_string()
+    });
+    let given = format!("{}:archives:$ORIGIN/lib", folders.join(":"));
+    // The script is written before the program is missed.
+    package.test_with("store", &[("LD_LIBRARY_PATH", &given), ("QUORATE", "./none")]);
+    let kept = format!("LD_LIBRARY_PATH={}:archives:$ORIGIN/lib'", folders[3..].join(":"));
+    package.shell("cat target/quorate/sample/*store/test").assert_passes_with(&[&kept]);
+}
+
+#[test]
 fn a_missing_or_old_program_and_a_wrong_variable_fail_the_test() {
     let package = require!(Package::new());
     let old = package.path().join("old");

@@ -11,6 +11,9 @@ use serde::Deserialize as _;
 
 use crate::nodes::NodeKind;
 
+/// Once a run packs, it holds so few events that they add little to the window of its page.
+const EVENTS_PER_BLOCK: u64 = 500;
+
 pub(crate) enum Tracing {
     Off,
     /// All events, as they are.
@@ -55,9 +58,9 @@ impl Tracing {
     }
 
     pub(super) fn pack(&mut self, events: &mut Vec<TraceEvent>, nodes: &[NodeKind]) {
-        if let Tracing::Packed(packed) = self
-            && events.len() as u64 >= WINDOW_STEPS
-        {
+        let Tracing::Packed(packed) = self else { return };
+        let limit = if packed.is_empty() { WINDOW_STEPS } else { EVENTS_PER_BLOCK };
+        if events.len() as u64 >= limit {
             name_clients_in_faults(events, nodes);
             // The watchdog would take this for a step that hangs.
             pulse::suspend(|| packed.extend(events.drain(..)));

@@ -87,6 +87,16 @@ func (c *cluster) addMembers(count int) {
 	}
 }
 
+// Starts a further member, and waits until it has caught up.
+func (c *cluster) join() error {
+	c.addMembers(1)
+	last := c.members[len(c.members)-1]
+	add := &pb.MemberAddRequest{PeerURLs: []string{last.peerURL}}
+	must("add a member", errorOf(pb.NewClusterClient(c.members[0].root).MemberAdd(context.Background(), add)))
+	c.start(last, "existing")
+	return c.await(workTimeout)
+}
+
 // The flags that both serving and restoring take.
 func (c *cluster) flags(m *member) []string {
 	var all []string

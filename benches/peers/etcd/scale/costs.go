@@ -33,6 +33,12 @@ func costs(c *cluster) {
 	costsOfGateway(c)
 }
 
+// Measures the processor time of both members, from the start of a new one until it has the store.
+func costOfCatchingUp(c *cluster) {
+	c.fill(*costKeys, costBytes)
+	c.cost("catching up", 1, 1, func(context.Context, int, int) error { return c.join() })
+}
+
 // Records the members' processor time for each of count operations.
 func (c *cluster) cost(name string, count, inFlight int, send request) {
 	c.awaitIdle()

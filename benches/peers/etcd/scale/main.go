@@ -39,7 +39,7 @@ var scenarios = []scenario{
 	{"put", 3, puts}, {"get", 3, gets}, {"update", 3, updates}, {"page", 3, pages}, {"slow", 3, pagesBesideSlowReaders},
 	{"renew", 3, renewals}, {"arrivals", 3, arrivals}, {"freshness", 3, freshness},
 	{"lists", 3, duringLists}, {"delete", 3, duringDelete}, {"hash", 3, duringHash}, {"snapshot", 3, duringSnapshot},
-	{"store", 1, largeStore}, {"costs", 1, costs},
+	{"store", 1, largeStore}, {"costs", 1, costs}, {"join", 1, costOfCatchingUp},
 }
 
 func main() {

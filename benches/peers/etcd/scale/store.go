@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // One member is filled, hashed, saved and restored. Then a second one joins, and has to have the same hash.
@@ -34,16 +32,9 @@ func largeStore(c *cluster) {
 	must("remove the snapshot", os.Remove(path))
 	c.measure("store, start", func() error { c.start(first, "new"); return c.await(workTimeout) })
 
-	c.addMembers(1)
-	second := c.members[1]
-	c.measure("store, new member", func() error {
-		add := &pb.MemberAddRequest{PeerURLs: []string{second.peerURL}}
-		must("add a member", errorOf(pb.NewClusterClient(first.root).MemberAdd(ctx, add)))
-		c.start(second, "existing")
-		return c.await(workTimeout)
-	})
+	c.measure("store, new member", c.join)
 	c.measure("store, its hash", func() error {
-		copied, err := second.hash(ctx)
+		copied, err := c.members[1].hash(ctx)
 		return expect("as the hash", int64(copied), int(hash), err)
 	})
 }

@@ -125,11 +125,20 @@ pub(crate) fn show<S: Subject>(
     };
     if reporter.is_none() || detail.is_verbose {
         output.data(tables + &format(report, searches, resume, detail, paint));
+    } else if let Some(text) = diverged_shortcuts(&report.total()) {
+        output.warning(text);
     }
     // Its verdict has the last word.
     if let Some(reporter) = reporter {
         output.data(reporter.summary(report, covered, resume));
     }
+}
+
+fn diverged_shortcuts(total: &Tally) -> Option<String> {
+    let runs = plural(total.counted(Counter::CheckpointDiffered)?, "run");
+    Some(format!(
+        "{runs} diverged after a checkpoint or in a resident process; the results of plain reruns were used"
+    ))
 }
 
 fn format(
@@ -276,11 +285,7 @@ impl Summary<'_> {
         }
         let lines = texts.iter().flat_map(|text| self.abridged(&printable(text), 1));
         self.add("covered", Paint::bold, lines.collect());
-        if let Some(runs) = self.total.counted(Counter::CheckpointDiffered) {
-            let text = format!(
-                "{} diverged after a checkpoint or in a resident process; the results of plain reruns were used",
-                plural(runs, "run")
-            );
+        if let Some(text) = diverged_shortcuts(&self.total) {
             self.add("warning", Paint::yellow, vec![text]);
         }
     }

@@ -1,5 +1,6 @@
 //! Prepares the calling thread to run those of programs, and handles the signals of that.
 
+use std::arch::naked_asm;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicU32};
@@ -15,6 +16,7 @@ use crate::{Exit, Space, Vectors, checked, keys};
 
 const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
 const HWCAP2_FSGSBASE: u64 = 2;
+const ALIGNMENT_CHECK_BIT: u32 = 18;
 /// A frame with all registers of a large processor has 12 KiB, and handlers can nest.
 const SIGNAL_STACK_BYTES: usize = 128 << 10;
 /// In processor time.
@@ -75,8 +77,8 @@ impl Host {
         Ok(host)
     }
 
-    /// Runs a thread in its space, until it stops. It does not use
-    /// `orig_rax` and `gs_base`. `rdtsc` stops it with `SIGSEGV`.
+    /// Runs a thread in its space, until it stops. It does not use `orig_rax`, and the thread begins
+    /// with a `gs_base` of 0. `rdtsc` stops it with `SIGSEGV`.
     pub fn run(
         &mut self,
         space: &mut Space,
@@ -156,10 +158,20 @@ fn set_counter_mode(mode: i32) -> io::Result<()> {
 /// The handler stays for the life of the process, since new threads inherit the trap of `rdtsc`.
 fn handle_signals() {
     let flags = SaFlags::SA_ONSTACK | SaFlags::SA_NODEFER | SaFlags::SA_RESTART;
-    let action = SigAction::new(SigHandler::SigAction(on_signal), flags, SigSet::empty());
+    let action = SigAction::new(SigHandler::SigAction(enter_handler), flags, SigSet::empty());
     // SAFETY: the handler uses only atomics and system calls.
     let replace = |signal| unsafe { sigaction(signal, &action) }.expect("it can be caught");
     FORMER_ACTIONS.get_or_init(|| SIGNALS.map(replace));
+}
+
+/// Linux leaves a program's check of alignment on, and compiled code does not pass it.
+#[unsafe(naked)]
+extern "C" fn enter_handler(number: i32, info: *mut siginfo_t, context: *mut c_void) {
+    naked_asm!(
+        "pushfq", "btr qword ptr [rsp], {alignment_check}", "popfq", "jmp {on_signal}",
+        alignment_check = const ALIGNMENT_CHECK_BIT,
+        on_signal = sym on_signal,
+    )
 }
 
 extern "C" fn on_signal(number: i32, info: *mut siginfo_t, context: *mut c_void) {

@@ -28,6 +28,8 @@ pub struct Region {
     pub is_executable: bool,
     /// Whether it has `MAP_SHARED`.
     pub is_shared: bool,
+    /// Whether it maps a file, as shared anonymous memory does too.
+    pub has_file: bool,
 }
 
 /// Where a region's contents come from.

@@ -102,9 +102,14 @@ pub(crate) unsafe fn leave_program(info: &siginfo_t, context: &ucontext_t) {
             *register = saved(index);
         }
         registers.rsp = stack;
-        // SAFETY: the host has found that Linux allows `rdfsbase`, and the frame is Linux's.
+        // SAFETY: the host has found that Linux allows these instructions, our code does not use
+        // `gs`, and the frame is Linux's.
         unsafe {
             asm!("rdfsbase {}", out(reg) registers.fs_base, options(nomem, nostack, preserves_flags));
+            asm!("rdgsbase {}", out(reg) registers.gs_base, options(nomem, nostack, preserves_flags));
+            if registers.gs_base != 0 {
+                asm!("wrgsbase {}", in(reg) 0_u64, options(nomem, nostack, preserves_flags));
+            }
             // With musl the field `fpregs` has no name. It follows the general registers.
             let after = ptr::from_ref(&context.uc_mcontext)
                 .byte_add(size_of_val(&context.uc_mcontext.gregs));

@@ -8,8 +8,8 @@ use raw_cpuid::cpuid;
 
 use crate::checked;
 
-/// The components that a program can change: x87, SSE, AVX and the three of AVX-512. Any other one
-/// faults until the program has asked Linux for it.
+/// The components that a program can change: x87, SSE, AVX and the three of AVX-512. The protection
+/// keys are the host's, and any other one faults until the program has asked Linux for it.
 pub(crate) const COMPONENTS: u32 = 0xe7;
 const XSAVE_LEAF: u32 = 0xd;
 const NT_X86_XSTATE: usize = 0x202;

@@ -85,6 +85,47 @@ static void files(void) {
     CHECK(pread(file, (void *)"constant", 1, 0) == -1 && write(1, (void *)STRIDE, 1) == -1);
 }
 
+// A private page follows its file until the first write, even if that changes nothing.
+static void private_pages(void) {
+    int file = open("mapped", O_RDWR | O_CREAT, 0600), own = open("/proc/self/exe", O_RDONLY);
+    CHECK(ftruncate(file, 3 * PAGE) == 0);
+    volatile char *pages = mmap(0, 3 * PAGE, READ_WRITE, MAP_PRIVATE, file, 0);
+    be_busy();
+    pages[0] = 0;
+    CHECK(mprotect((void *)pages, PAGE, PROT_READ) == 0 && lseek(own, -1, SEEK_END) > 0);
+    CHECK(read(own, (char *)pages + PAGE, 2 * PAGE) == 1);
+    for (int page = 0; page < 3; page++) CHECK(pwrite(file, "x", 1, page * PAGE + 9) == 1);
+    CHECK(pages[9] == 0 && pages[PAGE + 9] == 0 && pages[2 * PAGE + 9] == 'x');
+}
+
+static void fill_shared_memory(void) {
+    enum { PAGES = 40000 };
+    int file = open("mapped", O_RDWR | O_CREAT, 0600);
+    CHECK(ftruncate(file, PAGES * PAGE) == 0);
+    char *pages = mmap(0, PAGES * PAGE, READ_WRITE, MAP_SHARED, file, 0);
+    be_busy();
+    for (int page = 0; page < PAGES; page++) pages[page * PAGE] = syscall(SYS_getppid);
+    for (int round = 0; round < 100; round++) be_busy();
+}
+
+static void unusual_registers(void) {
+    enum { ALIGNMENT_CHECK = 1 << 18 };
+    uintptr_t call = SYS_getppid, base;
+    be_busy();
+    __writeeflags(__readeflags() | ALIGNMENT_CHECK);
+    asm volatile("syscall" : "+a"(call) : : "rcx", "r11");
+    __writeeflags(__readeflags() ^ ALIGNMENT_CHECK);
+    CHECK(!(__readeflags() & ALIGNMENT_CHECK));
+    asm volatile("wrgsbase %0" : : "r"(STRIDE));
+    be_busy();
+    if (fork() == 0) {
+        asm volatile("rdgsbase %0" : "=r"(base));
+        _exit(base != STRIDE);
+    }
+    int status;
+    CHECK(wait(&status) > 0 && status == 0);
+}
+
 static void *keep_registers(void *number) {
     static __thread uintptr_t own;
     own = (uintptr_t)number;
@@ -188,6 +229,9 @@ int main(int count, char **arguments) {
     if (count > 2) write_wildly(arguments[2]);
     else if (strcmp(name, "mappings") == 0) mappings();
     else if (strcmp(name, "files") == 0) files();
+    else if (strcmp(name, "private-pages") == 0) private_pages();
+    else if (strcmp(name, "shared-memory") == 0) fill_shared_memory();
+    else if (strcmp(name, "registers") == 0) unusual_registers();
     else if (strcmp(name, "threads") == 0) threads();
     else if (strcmp(name, "children") == 0) children(arguments[1]);
     else if (strcmp(name, "traps") == 0) traps();

@@ -25,6 +25,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     let tests = tests![
         a_resident_does_what_its_real_process_would,
         a_run_that_loses_a_resident_is_repeated_under_ptrace,
+        the_mapped_files_of_a_resident_count_as_its_memory,
         a_wild_write_is_the_programs_failure,
         a_resident_cannot_write_to_another,
     ];
@@ -36,12 +37,17 @@ pub(crate) fn tests() -> Vec<Trial> {
 pub(crate) fn compare(program: &str, arguments: &str) {
     let cluster = cluster(&format!(
         "length = '300ms'\nsettle = '0s'\ncontrol = 'skip'\n[faults]\n[nodes]\ncount = 2\nready = 'ready'\n\
+         memory_size = '100MiB'\n\
          command = 'cd {{data}}; [ {{id}} = 0 ] && exec {program} idle; sleep 0.02; exec {program} {arguments}'"
     ));
     let plan = Arc::new(cluster.schedule(Seed(1)));
     let saving = RunMode::Candidate { best: Arc::clone(&plan), last_stage: Stage::Checks };
     let modes = [RunMode::Unconfirmed, saving.clone(), saving];
-    let quick = modes.map(|mode| simulate(&plan, mode).unwrap().outcome);
+    let quick = modes.map(|mode| simulate(&plan, mode).map(|run| run.outcome));
+    if let [Err(error), Err(_), Err(_)] = &quick {
+        return println!("refused: {}", error.what);
+    }
+    let quick = quick.map(Result::unwrap);
     let judged = plan.run(RunFor::Verdict).unwrap();
     assert!(!judged.had_residents);
     for run in &quick {
@@ -59,13 +65,20 @@ fn compared(arguments: &str) -> String {
 }
 
 fn a_resident_does_what_its_real_process_would() {
-    for name in ["mappings", "files", "threads", "children", "traps", "spins"] {
+    for name in
+        ["mappings", "files", "private-pages", "registers", "threads", "children", "traps", "spins"]
+    {
         assert_eq!(compared(name), "resident: passes\n", "{name}");
     }
 }
 
 fn a_run_that_loses_a_resident_is_repeated_under_ptrace() {
     assert_eq!(compared("steps"), "traced: passes\n");
+}
+
+fn the_mapped_files_of_a_resident_count_as_its_memory() {
+    let said = compared("shared-memory");
+    assert!(said.starts_with("refused: ") && said.contains("100 MiB of memory"), "{said}");
 }
 
 fn assert_faults(place: &str) {

@@ -26,13 +26,22 @@ impl PageMap {
 
     /// See [`Tracee::private_pages`].
     pub(super) fn private_pages(&self, addresses: &Range<u64>) -> io::Result<Vec<u64>> {
+        self.used_pages(addresses, 0)
+    }
+
+    /// The pages that it has touched, and shares with their file.
+    pub(super) fn file_pages(&self, addresses: &Range<u64>) -> io::Result<Vec<u64>> {
+        self.used_pages(addresses, PAGE_IS_OF_FILE)
+    }
+
+    fn used_pages(&self, addresses: &Range<u64>, kind: u64) -> io::Result<Vec<u64>> {
         let Range { start, end } = *addresses;
         let mut states = vec![0; ((end - start) / PAGE_BYTES * 8) as usize];
         self.0.read_exact_at(&mut states, start / PAGE_BYTES * 8)?;
         let states = states.as_chunks().0.iter().map(|state| u64::from_le_bytes(*state));
         let pages = (start..end).step_by(PAGE_BYTES as usize).zip(states);
-        let is_private = |state: u64| state & PAGE_IS_USED != 0 && state & PAGE_IS_OF_FILE == 0;
-        Ok(pages.filter(|(_, state)| is_private(*state)).map(|(address, _)| address).collect())
+        let is_wanted = |state: u64| state & PAGE_IS_USED != 0 && state & PAGE_IS_OF_FILE == kind;
+        Ok(pages.filter(|(_, state)| is_wanted(*state)).map(|(address, _)| address).collect())
     }
 }
 

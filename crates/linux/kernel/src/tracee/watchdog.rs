@@ -257,10 +257,12 @@ pub(super) struct State {
 }
 
 impl Tracee {
-    /// The memory of its process.
+    /// The memory of its process. That of a resident may count twice.
     pub(crate) fn resident_bytes(&self) -> u64 {
-        let in_copy = Residents::with(|it| it.written_bytes(&self.space));
-        state_of(self.tid).map_or(0, |state| state.resident_bytes).max(in_copy)
+        let in_copy = Residents::with(|it| {
+            it.written_bytes(&self.space) + it.touched_file_bytes(&self.space)
+        });
+        state_of(self.tid).map_or(0, |state| state.resident_bytes) + in_copy
     }
 
     /// The same, with only its share of the pages that others have too. Linux counts that slowly.

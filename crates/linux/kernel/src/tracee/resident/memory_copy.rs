@@ -3,6 +3,7 @@
 //! Both have the same readable mappings, and each private page either follows its file in both or in
 //! neither. Only the pages that the program can write to may be newer in the copy.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -19,7 +20,7 @@ use crate::tracee::{Mapping, Memory};
 
 pub(super) const ALL: Range<u64> = 0..END_OF_MEMORY;
 /// Finding the changed pages takes a millisecond for each of these. Sanitizers map terabytes.
-const MAX_PRIVATE_BYTES: u64 = 4 << 30;
+const MAX_MAPPED_BYTES: u64 = 4 << 30;
 const PAGES_AT_ONCE: usize = 32;
 
 #[derive(Debug)]
@@ -43,11 +44,8 @@ impl MemoryCopy {
             (it.is_readable || it.is_writable || it.is_executable) && it.addresses.end <= ALL.end
         };
         let mappings = Vec::from_iter(mappings.iter().filter(is_used));
-        let private = mappings
-            .iter()
-            .filter(|it| !it.is_shared)
-            .map(|it| it.addresses.end - it.addresses.start);
-        if private.sum::<u64>() > MAX_PRIVATE_BYTES || mappings.iter().any(|it| !it.is_readable) {
+        let mapped: u64 = mappings.iter().map(|it| it.addresses.end - it.addresses.start).sum();
+        if mapped > MAX_MAPPED_BYTES || mappings.iter().any(|it| !it.is_readable) {
             return Err(io::ErrorKind::Unsupported.into());
         }
         for gone in gaps(ALL, mappings.iter().map(|it| it.addresses.clone())) {
@@ -73,7 +71,13 @@ impl MemoryCopy {
                     runs(pages.private_pages(&addresses)?)
                 };
                 let Mapping { is_writable, is_executable, is_shared, .. } = *mapping;
-                let region = Region { addresses, is_writable, is_executable, is_shared };
+                let region = Region {
+                    addresses,
+                    is_writable,
+                    is_executable,
+                    is_shared,
+                    has_file: file.is_some(),
+                };
                 self.space.map(
                     region,
                     Backing { file, process: self.process.as_raw(), changed: &changed },
@@ -87,33 +91,44 @@ impl MemoryCopy {
     /// would make Linux copy those that it shares with checkpoints.
     pub(super) fn write_back_pages(&self, host: &Host, addresses: Range<u64>) -> io::Result<()> {
         let real = Memory::real(self.process);
+        // A write parts a page from its file, even if it changes no byte.
+        let parted = self.private_file_pages(self.process, addresses.clone())?;
+        let must_part = &self.private_file_pages(Pid::this(), addresses.clone())? - &parted;
         let mut own = [0; PAGE_BYTES as usize];
-        for pages in self.written_pages(addresses)?.chunks(PAGES_AT_ONCE) {
+        for pages in self.written_pages(addresses.clone())?.chunks(PAGES_AT_ONCE) {
             let parts = Vec::from_iter(pages.iter().map(|page| (*page, own.len())));
             let (mut changed, mut bytes) = (Vec::new(), Vec::new());
             for (part, old) in parts.iter().zip(real.read_parts(&parts)?.chunks(own.len())) {
-                if self.space.read(host, part.0, &mut own) == own.len() && own != old {
+                if self.space.read(host, part.0, &mut own) == own.len()
+                    && (own != old || must_part.contains(&part.0))
+                {
                     changed.push(*part);
                     bytes.extend_from_slice(&own);
                 }
             }
             real.write_parts(&changed, &bytes)?;
         }
+        // Reading a page makes it count as memory of that process.
+        for pages in self.touched_file_pages(addresses)?.chunks(PAGES_AT_ONCE) {
+            real.read_parts(&Vec::from_iter(pages.iter().map(|page| (*page, 1))))?;
+        }
         Ok(())
     }
 
     /// The same for a few bytes, whether they have changed or not.
     pub(super) fn write_back_bytes(&self, host: &Host, addresses: Range<u64>) -> io::Result<()> {
-        self.writable(addresses).try_for_each(|Range { start, end }| {
-            let mut bytes = vec![0; (end - start) as usize];
-            let len = self.space.read(host, start, &mut bytes);
-            Ok(Memory::real(self.process).write(start, &bytes[..len])?)
-        })
+        self.private_parts(Pid::this(), addresses)?.into_iter().try_for_each(
+            |Range { start, end }| {
+                let mut bytes = vec![0; (end - start) as usize];
+                let len = self.space.read(host, start, &mut bytes);
+                Ok(Memory::real(self.process).write(start, &bytes[..len])?)
+            },
+        )
     }
 
     /// Takes those bytes back after Linux may have changed them.
     pub(super) fn fetch_bytes(&mut self, host: &Host, addresses: Range<u64>) -> io::Result<()> {
-        for Range { start, end } in Vec::from_iter(self.writable(addresses)) {
+        for Range { start, end } in self.private_parts(self.process, addresses)? {
             let bytes = Memory::real(self.process).read(start, (end - start) as usize)?;
             self.space.write(host, start, &bytes);
         }
@@ -123,15 +138,40 @@ impl MemoryCopy {
     /// The pages at these addresses that can be newer than those of the process.
     pub(super) fn written_pages(&self, addresses: Range<u64>) -> io::Result<Vec<u64>> {
         let own = PageMap::of(Pid::this())?;
-        let lists = self.writable(addresses).map(|it| own.private_pages(&it));
+        let lists = self.writable(addresses).map(|it| own.private_pages(&it.addresses));
         Ok(lists.collect::<io::Result<Vec<_>>>()?.concat())
     }
 
-    fn writable(&self, addresses: Range<u64>) -> impl Iterator<Item = Range<u64>> {
-        self.space
-            .regions_in(addresses)
-            .filter(|it| it.is_writable && !it.is_shared)
-            .map(|it| it.addresses)
+    /// The pages of mapped data that the copy has used. Code is too small to matter.
+    pub(super) fn touched_file_pages(&self, addresses: Range<u64>) -> io::Result<Vec<u64>> {
+        let own = PageMap::of(Pid::this())?;
+        let data = self.space.regions_in(addresses).filter(|it| it.has_file && !it.is_executable);
+        let lists = data.map(|it| own.file_pages(&it.addresses));
+        Ok(lists.collect::<io::Result<Vec<_>>>()?.concat())
+    }
+
+    /// The writable bytes at these addresses, without those that follow a file in that process.
+    fn private_parts(&self, process: Pid, addresses: Range<u64>) -> io::Result<Vec<Range<u64>>> {
+        let Range { start, end } = addresses;
+        let pages = self.private_file_pages(process, addresses.clone())?.into_iter();
+        let of_files = pages.map(|page| page.max(start)..end.min(page + PAGE_BYTES));
+        let anonymous = self.writable(addresses).filter(|it| !it.has_file).map(|it| it.addresses);
+        Ok(anonymous.chain(of_files).collect())
+    }
+
+    /// The writable pages with one of these addresses that no longer follow their file in that process.
+    fn private_file_pages(&self, process: Pid, addresses: Range<u64>) -> io::Result<BTreeSet<u64>> {
+        let mut pages = BTreeSet::new();
+        for region in self.writable(addresses).filter(|it| it.has_file) {
+            let Range { start, end } = region.addresses;
+            let whole = start / PAGE_BYTES * PAGE_BYTES..end.next_multiple_of(PAGE_BYTES);
+            pages.extend(PageMap::of(process)?.private_pages(&whole)?);
+        }
+        Ok(pages)
+    }
+
+    fn writable(&self, addresses: Range<u64>) -> impl Iterator<Item = Region> {
+        self.space.regions_in(addresses).filter(|it| it.is_writable && !it.is_shared)
     }
 }
 

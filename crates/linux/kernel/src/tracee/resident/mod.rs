@@ -21,7 +21,7 @@
 //! A wild access faults as it would in the real process, unless it hits quorate's own memory, which
 //! lies gigabytes away at random addresses. So ptrace alone confirms each failure, and repeats some of
 //! the passes. That is also all that notices a call through the `vsyscall` page, which Linux does not
-//! dispatch, and which only ancient C libraries use.
+//! dispatch, and which only ancient C libraries use; and `rdpkru`, which `cpuid` does not offer.
 
 mod accounts;
 mod mapped_files;

@@ -138,6 +138,13 @@ impl Residents {
         pages.map_or(0, |it| it.len() as u64 * PAGE_BYTES)
     }
 
+    /// The same for the pages of files that it has used.
+    pub(in crate::tracee) fn touched_file_bytes(&self, space: &RealSpace) -> u64 {
+        let pages =
+            self.position(space.id).and_then(|it| self.all[it].copy.touched_file_pages(ALL).ok());
+        pages.map_or(0, |it| it.len() as u64 * PAGE_BYTES)
+    }
+
     pub(super) fn note_long_turn(&mut self, space: &RealSpace) {
         if let Some(position) = self.position(space.id) {
             self.all[position].stay.note_long_turn();

@@ -69,6 +69,7 @@ impl fmt::Display for Exhausted {
 const STEPS_PER_DEADLINE_CHECK: u64 = 64;
 /// The polling interval for operations that are scanned without a search.
 const OPERATIONS_PER_DEADLINE_CHECK: u64 = 1024;
+const LOOKS_PER_DEADLINE_CHECK: u64 = 1 << 18;
 
 /// In each of the first two rounds of `in_turn`, all parts together get the limit divided by this.
 const FIRST_ROUND_DIVISOR: u64 = 16;
@@ -83,13 +84,45 @@ pub(crate) struct Budget<'a> {
     steps: u64,
     /// The number of operations scanned without a search.
     passed: u64,
+    /// How many more operations of unknown outcome the search may look at.
+    looks_left: u64,
     memory_bytes: u64,
 }
 
 impl<'a> Budget<'a> {
     pub(crate) const fn new(options: &'a Options<'a>, operations: usize) -> Self {
         let limit = options.steps.saturating_add(2 * operations as u64);
-        Self { options, limit, share: limit, steps: 0, passed: 0, memory_bytes: 0 }
+        Self {
+            options,
+            limit,
+            share: limit,
+            steps: 0,
+            passed: 0,
+            looks_left: u64::MAX,
+            memory_bytes: 0,
+        }
+    }
+
+    /// Limits the looks at operations of unknown outcome. With thousands of those, they are nearly
+    /// all the work of a step.
+    pub(crate) const fn with_looks(self, looks_left: u64) -> Self {
+        Self { looks_left, ..self }
+    }
+
+    pub(crate) const fn looks_left(&self) -> u64 {
+        self.looks_left
+    }
+
+    /// Counts such looks.
+    pub(crate) fn look(&mut self, looks: u64) -> Result<(), Exhausted> {
+        let before = self.looks_left;
+        self.looks_left = before.saturating_sub(looks);
+        if self.looks_left == 0 {
+            return Err(Exhausted::Steps(self.limit));
+        }
+        let is_due =
+            before / LOOKS_PER_DEADLINE_CHECK != self.looks_left / LOOKS_PER_DEADLINE_CHECK;
+        if is_due { self.check_deadline() } else { Ok(()) }
     }
 
     /// Raises the limit.

@@ -25,6 +25,9 @@ use crate::dispatch_by_model::judge;
 use crate::operation_intervals::{Operation, Operations, Outcome, may_be_excused};
 use crate::verdict::{Counterexample, Guarantee, Verdict, Violation};
 
+/// So many looks at an excused operation take as long as a step of an easy search.
+const LOOKS_PER_STEP: u64 = 100;
+
 /// Finds a few operations of an invalid history whose answers break the same guarantee as
 /// `violation`, whatever the outcomes of all others. If the violation's first answer is impossible
 /// by itself, the result may be that answer alone, whichever guarantee it breaks.
@@ -50,6 +53,7 @@ pub fn minimize(history: &History, violation: &Violation, options: &Options<'_>)
         options,
         steps_left: 0,
         steps_per_try: 0,
+        looks_left: u64::MAX,
         hit_limit: false,
         revisions: None,
     };
@@ -63,6 +67,7 @@ pub fn minimize(history: &History, violation: &Violation, options: &Options<'_>)
         return Counterexample { operations, minimal: false, given_revisions: false };
     };
     minimizer.steps_left = options.steps.saturating_add(2 * all.len() as u64);
+    minimizer.looks_left = minimizer.steps_left.saturating_mul(LOOKS_PER_STEP);
     minimizer.steps_per_try = steps.saturating_mul(8).saturating_add(10_000).min(options.steps);
     let subset = minimizer.named();
     let mut subset_refutes = minimizer.refutes(&subset).is_some();
@@ -112,6 +117,8 @@ struct Minimizer<'h, 'o> {
     steps_left: u64,
     /// Steps that one try may take, beyond those that every history has.
     steps_per_try: u64,
+    /// The same as `steps_left` for [looks](Budget::with_looks).
+    looks_left: u64,
     /// Whether some try was not decided.
     hit_limit: bool,
     /// The answers that excused operations keep, if they keep any.
@@ -143,7 +150,8 @@ impl Minimizer<'_, '_> {
     }
 
     fn may_go_on(&mut self) -> bool {
-        let is_spent = self.steps_left == 0 || self.options.is_out_of_time();
+        let is_spent =
+            self.steps_left == 0 || self.looks_left == 0 || self.options.is_out_of_time();
         self.hit_limit |= is_spent;
         !is_spent
     }
@@ -164,8 +172,9 @@ impl Minimizer<'_, '_> {
         }
         let count = operations.len();
         let options = Options { steps: self.steps_per_try.min(self.steps_left), ..*self.options };
-        let mut budget = Budget::new(&options, count);
+        let mut budget = Budget::new(&options, count).with_looks(self.looks_left);
         let verdict = judge(self.history.model(), &Operations(operations), &mut budget);
+        self.looks_left = budget.looks_left();
         // A try that searches nothing still reads every operation.
         let spent = budget.spent();
         self.steps_left = self.steps_left.saturating_sub(spent.max(count as u64));

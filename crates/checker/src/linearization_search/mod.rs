@@ -18,6 +18,8 @@
 mod dead_end_cache;
 mod real_time_order;
 
+use std::cell::Cell;
+
 use quorate_history::{Data, OperationId};
 
 use crate::budget::{Budget, Exhausted};
@@ -217,6 +219,8 @@ struct Search<'a, O: Object> {
     furthest: Option<(usize, Vec<State>)>,
     /// The lookahead ignores the answers from this completion on.
     horizon: usize,
+    /// The looks at operations of unknown outcome that the budget has not counted yet.
+    looks: Cell<u64>,
 }
 
 impl<'a, O: Object> Search<'a, O> {
@@ -247,6 +251,7 @@ impl<'a, O: Object> Search<'a, O> {
             furthest: None,
             real_time,
             horizon,
+            looks: Cell::new(0),
         }
     }
 
@@ -289,8 +294,8 @@ impl<'a, O: Object> Search<'a, O> {
                     if let Err(limit) = self.record_dead_end(budget) {
                         return self.exhausted(limit);
                     }
-                } else {
-                    self.choose_unknown();
+                } else if let Err(limit) = self.choose_unknown(budget) {
+                    return self.exhausted(limit);
                 }
             };
             let grown = self.object.bytes() - *counted_bytes;
@@ -412,10 +417,11 @@ impl<'a, O: Object> Search<'a, O> {
     }
 
     /// Collects the operations of unknown outcome that may take effect next.
-    fn choose_unknown(&mut self) {
+    fn choose_unknown(&mut self, budget: &mut Budget<'_>) -> Result<(), Exhausted> {
         let now =
             self.entries[self.real_time.completions[self.config.completion] as usize].completed;
         for class in 0..self.real_time.unknown.len() as Index {
+            budget.look(1 + self.looks.take())?;
             let Some(entry) = self.left_of(class, now) else { continue };
             let is_like =
                 |other: Index| !self.done[other as usize] && self.call(other) == self.call(entry);
@@ -428,6 +434,7 @@ impl<'a, O: Object> Search<'a, O> {
                 self.choices.push(choice);
             }
         }
+        Ok(())
     }
 
     /// The next unused operation of a class, if it was invoked by the time `by`.
@@ -507,6 +514,7 @@ impl<'a, O: Object> Search<'a, O> {
         let mut later = later.take_while(is_in_time);
         let mut unknown =
             self.real_time.unknown.iter().zip(&self.used).filter_map(|(members, used)| {
+                self.looks.set(self.looks.get() + 1);
                 let left = members.get(*used as usize..)?;
                 left.iter().copied().find(|entry| *entry != but).filter(is_in_time)
             });

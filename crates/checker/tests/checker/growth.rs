@@ -2,10 +2,11 @@
 //!
 //! The work is counted in allocated bytes, which do not depend on the machine's load.
 
+use std::cell::Cell;
 use std::fmt::Write as _;
 use std::num::NonZeroU64;
 
-use quorate_checker::Workload;
+use quorate_checker::{Options, Verdict, Workload};
 use quorate_history::{Event, History, Model};
 use quorate_judge::Judge;
 
@@ -84,6 +85,24 @@ fn a_counter_that_is_far_too_low_is_explained_in_linear_work() {
         let read = ("read", "nil".to_owned(), operations.to_string());
         jepsen(additions.map(|it| ("add", it.clone(), it)).chain([read]))
     });
+}
+
+#[test]
+fn a_long_chain_of_swaps_is_explained_within_the_budget() {
+    let swaps = (0..4_000).map(|at| format!("[{at} {}]", at + 1)).map(|it| ("cas", it.clone(), it));
+    let [write, read] = [("write", "0", "0"), ("read", "nil", "3")]
+        .map(|(f, asked, answered)| (f, asked.to_owned(), answered.to_owned()));
+    let history = jepsen([write].into_iter().chain(swaps).chain([read]));
+    let violation = match quorate_checker::check(&history, &Options::default()).verdict {
+        Verdict::Invalid(violation) => violation,
+        other => panic!("{other:?}"),
+    };
+    // The search asks for the time at even intervals of its work.
+    let polls = Cell::new(0);
+    let is_over = || polls.replace(polls.get() + 1) > 1_000;
+    let options = Options { steps: 20_000, out_of_time: Some(&is_over), ..Options::default() };
+    let found = quorate_checker::minimize(&history, &violation, &options);
+    assert!(polls.get() < 1_000 && found.operations.len() >= 2, "{} polls", polls.get());
 }
 
 #[test]

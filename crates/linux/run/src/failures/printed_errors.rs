@@ -21,11 +21,16 @@ const TRAILERS: [&str; 4] = ["note: ", "}", "Node.js v", "exit status "];
 const CAUSE: &str = "Caused by: ";
 /// The patterns are slow, and each of their matches has one of these words.
 const ERROR_WORDS: [&str; 6] = ["panic", "error", "exception", "fatal", "assertion", "terminate"];
-/// Matches the fatal-error messages of common languages. Stack frames are indented.
-static FATAL_ERROR_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"^(panic: |terminate called |[\w.]*(Error|Exception)\b)|\bPANIC:|^\S.*(panicked at|http: panic serving|\b(?i:fatal|assertion)\b|"level":"panic"|\([\w:]*Error\)$)"#;
-    Regex::new(pattern).expect("the pattern is valid")
+/// How the fatal errors of common languages begin. Stack frames are indented.
+static FATAL_BEGINNING: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(?:panic: |terminate called |[\w.]*(?:Error|Exception)\b)").expect("it is valid")
 });
+/// What marks the others. It is the slower one, and each match has one of the [`FATAL_WORDS`].
+static FATAL_MARK: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r#"\bPANIC:|^\S.*(panicked at|http: panic serving|\b(?i:fatal|assertion)\b|"level":"panic"|\([\w:]*Error\)$)"#;
+    Regex::new(pattern).expect("it is valid")
+});
+const FATAL_WORDS: [&str; 4] = ["panic", "fatal", "assertion", "error)"];
 /// How loggers mark a line of the level "error".
 const ERROR_LEVELS: [&str; 5] =
     ["ERROR", "error: ", "[error]", "level=error", r#""level":"error""#];
@@ -88,8 +93,13 @@ pub fn looks_like_error(line: &str) -> bool {
     let lower = line.to_ascii_lowercase();
     ERROR_WORDS.iter().any(|word| lower.contains(word))
         && (lower.starts_with("assertion ")
-            || FATAL_ERROR_PATTERN.is_match(line)
+            || is_fatal(line, &lower)
             || ERROR_LEVELS.iter().any(|level| line.contains(level)))
+}
+
+fn is_fatal(line: &str, lower: &str) -> bool {
+    FATAL_BEGINNING.is_match(line)
+        || FATAL_WORDS.iter().any(|word| lower.contains(word)) && FATAL_MARK.is_match(line)
 }
 
 fn with_inner_frame(mut traceback: Vec<String>, line: &str) -> Vec<String> {
@@ -138,7 +148,7 @@ impl PrintedErrors {
         }
         let lower = line.to_ascii_lowercase();
         if ERROR_WORDS.iter().any(|word| lower.contains(word)) {
-            if FATAL_ERROR_PATTERN.is_match(line) {
+            if is_fatal(line, &lower) {
                 self.add_error(Vec::new(), line);
                 let is_place = line.contains("panicked at") && line.ends_with(':');
                 return if is_place { Awaited::Message } else { Awaited::Frames };
@@ -237,8 +247,9 @@ fn is_of_stack(line: &str) -> bool {
 impl PrintedError {
     /// The error that `line` names, after these lines of its stack trace.
     fn new(mut lines: Vec<String>, line: &str) -> PrintedError {
-        lines.push(quote(line));
-        PrintedError { summary: quote(line), lines, is_cause: false }
+        let summary = quote(line);
+        lines.push(summary.clone());
+        PrintedError { summary, lines, is_cause: false }
     }
 
     pub(crate) fn has_stack(&self) -> bool {
@@ -247,8 +258,9 @@ impl PrintedError {
 
     /// Whether two errors differ only in their digits.
     pub(crate) fn is_like(&self, other: &PrintedError) -> bool {
-        let words = |error: &PrintedError| error.summary.replace(char::is_numeric, "");
-        words(self) == words(other)
+        let [own, theirs] =
+            [self, other].map(|it| it.summary.chars().filter(|it| !it.is_numeric()));
+        own.eq(theirs)
     }
 
     pub(crate) fn is_quoted_in(&self, message: &str) -> bool {

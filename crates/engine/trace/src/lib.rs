@@ -351,6 +351,17 @@ pub enum Output {
 }
 
 impl TraceEvent {
+    /// The same event, without room for more. A list has room for four, and mostly holds one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn compacted(mut self) -> TraceEvent {
+        self.sent.shrink_to_fit();
+        self.exchanges.shrink_to_fit();
+        self.disk.shrink_to_fit();
+        self.output.shrink_to_fit();
+        self
+    }
+
     /// A step of a node.
     #[must_use]
     pub fn of_node(time: u64, step: u64, node: u32, kind: Kind) -> TraceEvent {

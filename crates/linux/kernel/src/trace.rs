@@ -108,7 +108,7 @@ impl Trace {
         let Some(events) = &mut self.events else { return };
         let mut step = TraceEvent::of_node(now.as_nanos(), self.steps, node.0, kind);
         fill(&mut step);
-        events.push(step);
+        events.push(step.compacted());
         self.steps += 1;
         if let Some(kept) = self.max_events_at_each_end.filter(|kept| events.len() > 3 * kept) {
             let text = "some steps are left out here, since there are too many".to_owned();

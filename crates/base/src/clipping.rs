@@ -5,6 +5,29 @@ use std::ops::Range;
 
 /// A quotation in a sentence keeps this many characters.
 const MAX_QUOTED_CHARS: usize = 120;
+/// No sentence or command of our own is this long.
+const MAX_LINE_CHARS: usize = 4_000;
+const KEPT_CHARS_AT_EACH_END: usize = 200;
+
+/// A name or a key for a sentence.
+#[must_use]
+pub fn clipped_name(name: &str) -> String {
+    clipped(name, 0, MAX_QUOTED_CHARS).0
+}
+
+/// Leaves out the middle of each line that users' data has made huge. Its ends say where the data
+/// is, and what is wrong with it.
+#[must_use]
+pub fn with_clipped_lines(text: &str) -> String {
+    let clip = |line: &str| match line.chars().count() {
+        ..=MAX_LINE_CHARS => line.to_owned(),
+        length => {
+            let end = line.chars().skip(length - KEPT_CHARS_AT_EACH_END);
+            line.chars().take(KEPT_CHARS_AT_EACH_END).chain(['…']).chain(end).collect()
+        }
+    };
+    text.split_inclusive('\n').map(clip).collect()
+}
 
 /// At most `max_chars` characters around the one at `position`, with an ellipsis for each part that
 /// is left out. Also returns where that character is now.

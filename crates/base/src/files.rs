@@ -9,13 +9,15 @@
 )]
 
 use std::fs::File;
-use std::io::{self, BufWriter, Read as _, Write as _};
+use std::io::{self, BufRead, BufWriter, Read as _, Write as _};
 use std::path::Path;
 
 use crate::{encoding, secrets};
 
 /// The repro files of the longest scenarios have a few MiB.
 const MAX_DOCUMENT_MIB: u64 = 64;
+/// A parser takes about a hundred bytes for each value, however short that is.
+const MAX_DOCUMENT_VALUES: usize = 4_000_000;
 
 /// The text of a file in UTF-8 or UTF-16, with line feeds and without a byte-order mark.
 pub fn read(path: &Path) -> io::Result<String> {
@@ -30,15 +32,46 @@ pub fn read_document(path: &Path) -> io::Result<String> {
     Ok(encoding::normalized(&encoding::decode(&bytes_of_document(path)?)?).into_owned())
 }
 
+/// Like [`read`], but refuses a file with more than so many MiB, or without an end.
+#[doc(hidden)]
+pub fn read_within(path: &Path, max_mib: u64) -> io::Result<String> {
+    Ok(encoding::normalized(&encoding::decode(&bytes_within(path, max_mib)?)?).into_owned())
+}
+
+/// Like [`BufRead::lines`], but ends with an error at a line that is longer than so many MiB.
+#[doc(hidden)]
+pub fn lines_within(input: impl BufRead, max_mib: u64) -> impl Iterator<Item = io::Result<String>> {
+    let mut input = Some(input);
+    std::iter::from_fn(move || {
+        let line = input.as_mut()?.take((max_mib << 20) + 1).lines().next()?;
+        if line.as_ref().is_ok_and(|it| it.len() as u64 > max_mib << 20) {
+            input = None;
+            return Some(Err(too_large(format!("the line is longer than {max_mib} MiB"))));
+        }
+        Some(line)
+    })
+}
+
 fn bytes_of_document(path: &Path) -> io::Result<Vec<u8>> {
-    let (file, mut bytes, max_bytes) = (File::open(path)?, Vec::new(), MAX_DOCUMENT_MIB << 20);
+    let bytes = bytes_within(path, MAX_DOCUMENT_MIB)?;
+    if bytes.iter().filter(|it| matches!(it, b',' | b'\n')).count() > MAX_DOCUMENT_VALUES {
+        return Err(too_large(format!("it has more than {MAX_DOCUMENT_VALUES} lines and commas")));
+    }
+    Ok(bytes)
+}
+
+fn bytes_within(path: &Path, max_mib: u64) -> io::Result<Vec<u8>> {
+    let (file, mut bytes, max_bytes) = (File::open(path)?, Vec::new(), max_mib << 20);
     if file.metadata()?.len() > max_bytes
         || file.take(max_bytes + 1).read_to_end(&mut bytes)? as u64 > max_bytes
     {
-        let what = format!("it is larger than the limit of {MAX_DOCUMENT_MIB} MiB");
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, what));
+        return Err(too_large(format!("it is larger than the limit of {max_mib} MiB")));
     }
     Ok(bytes)
+}
+
+fn too_large(what: String) -> io::Error {
+    io::Error::new(io::ErrorKind::FileTooLarge, what)
 }
 
 /// Like [`read`], for a file that we only quote or search. It may be in any encoding, and loses

@@ -31,18 +31,26 @@ pub fn meant<'a>(text: &str, names: impl IntoIterator<Item = &'a str>) -> Option
 /// The name that `text` is most likely a misspelling of, if one is close enough.
 #[must_use]
 pub fn closest<'a>(text: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let text = &beginning(text);
     let allowed = (text.chars().count() / 3).max(1);
     let rated = names.map(|name| (osa_distance(text, name), name));
     // A forgotten or an added unit is a likely mistake as well: `heal_at` for `heal_at_ns`.
     let is_close = |(distance, name): &(usize, &str)| {
-        *distance <= allowed || text.len() > 3 && name.starts_with(text)
+        *distance <= allowed || text.len() > 3 && name.starts_with(text.as_str())
     };
     rated.filter(is_close).min().map(|(_, name)| name)
 }
 
 /// The name that is nearest to `text`, however far that is.
 pub fn nearest<'a>(text: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    names.min_by_key(|name| osa_distance(text, name))
+    let text = beginning(text);
+    names.min_by_key(|name| osa_distance(&text, name))
+}
+
+/// No name is longer, and a comparison takes time for each character.
+fn beginning(text: &str) -> String {
+    const MAX_CHARS: usize = 1_000;
+    text.chars().take(MAX_CHARS).collect()
 }
 
 #[cfg(test)]

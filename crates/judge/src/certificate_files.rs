@@ -3,10 +3,10 @@
 #![expect(clippy::disallowed_types, reason = "certificates are files")]
 
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use quorate_base::Error;
+use quorate_base::{Error, files};
 use quorate_history::{Certificate, Consistency, FileFormat, History};
 use serde::{Deserialize, Serialize};
 
@@ -79,13 +79,22 @@ impl Proof {
     ) -> Result<impl Iterator<Item = Result<(PathBuf, Self), Error>>, Error> {
         let name = path.display();
         let file = File::open(path).map_err(|error| Error::unreadable(path, &error))?;
-        let mut lines = BufReader::new(file).lines().enumerate().peekable();
+        let left_mib = memory_budget::bytes_left().unwrap_or(u64::MAX) >> 20;
+        let lines =
+            files::lines_within(BufReader::new(file), (left_mib / BYTES_PER_LINE_BYTE).max(1));
+        let mut lines = lines.enumerate().peekable();
         if lines.peek().is_none() {
             return Err(Error::with_remedy(format!("{name} holds no certificate"), WRITTEN_BY));
         }
         Ok(lines.map(move |(index, line)| {
             let location = format!("{name}:{}", index + 1);
-            let line = line.map_err(|error| Error::new(format!("{location}: {error}")))?;
+            let line = line.map_err(|error| match error.kind() {
+                ErrorKind::FileTooLarge => Error::new(format!(
+                    "{location}: it may take more memory than the {left_mib} MiB that are left"
+                ))
+                .of_kind(quorate_base::ErrorKind::TooLarge),
+                _ => Error::new(format!("{location}: {error}")),
+            })?;
             parse(&line, &location).map(|line| (line.history.into(), line.proof))
         }))
     }
@@ -93,14 +102,6 @@ impl Proof {
 
 fn parse(line: &str, location: &str) -> Result<Line<Proof>, Error> {
     let remedy = WRITTEN_BY;
-    let needed = BYTES_PER_LINE_BYTE * line.len() as u64;
-    if let Some(left) = memory_budget::bytes_left().filter(|left| *left < needed) {
-        let what = format!(
-            "{location}: it may take more memory than the {} MiB that are left",
-            left >> 20
-        );
-        return Err(Error::new(what).of_kind(quorate_base::ErrorKind::TooLarge));
-    }
     let parsed: Line<Proof> = serde_json::from_str(line).map_err(|error| {
         Error::with_remedy(format!("{location}: no certificate: {error}"), remedy)
     })?;

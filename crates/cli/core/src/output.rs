@@ -10,6 +10,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use clap::{Args, ValueEnum};
+use quorate_base::clipping::with_clipped_lines;
 use quorate_base::user_text::printable;
 use quorate_base::{Error, secrets};
 
@@ -161,12 +162,14 @@ impl Output {
         if let Some(log) = self.json_log {
             log("fatal", Location::caller(), &error.what, error.remedy.as_deref());
         } else {
-            self.message(format_args!("{} {}", paint.bold_red("error:"), error.what));
+            // A secret that has been cut would no longer be known.
+            let short = |text| with_clipped_lines(&secrets::mask(text));
+            self.message(format_args!("{} {}", paint.bold_red("error:"), short(&error.what)));
             if let Some(excerpt) = error.place.as_deref().and_then(Excerpt::of) {
                 self.message(excerpt);
             }
             if let Some(remedy) = &error.remedy {
-                self.message(format_args!("{}  {remedy}", paint.bold("help:")));
+                self.message(format_args!("{}  {}", paint.bold("help:"), short(remedy)));
             }
         }
         error.others.iter().for_each(|other| self.error(other));

@@ -4,12 +4,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use quorate_base::Error;
 use quorate_base::counts::plural;
+use quorate_base::{Error, files};
+use quorate_cli_core::commands::MAX_TRACE_LINE_MIB;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_page::trace::{Kind, TraceEvent};
@@ -102,7 +103,7 @@ fn validate(file: &Path) -> Result<Validation, Error> {
     let input = File::open(file).map_err(|error| Error::unreadable(file, &error))?;
     let (mut run, mut events) = (Run::default(), 0);
     let mut groups: BTreeMap<ServerId, Voters> = BTreeMap::new();
-    for (at, line) in BufReader::new(input).lines().enumerate() {
+    for (at, line) in files::lines_within(BufReader::new(input), MAX_TRACE_LINE_MIB).enumerate() {
         let line = line.map_err(|error| bad(at + 1, error.to_string()))?;
         let line: TraceEvent =
             serde_json::from_str(&line).map_err(|error| bad(at + 1, error.to_string()))?;

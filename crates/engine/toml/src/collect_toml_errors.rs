@@ -79,6 +79,8 @@ pub fn mismatch<T>(
 const MAX_ERRORS: usize = 10;
 /// The limit on attempts to parse the document.
 const MAX_PARSE_ATTEMPTS: usize = 100;
+/// A large document gets fewer, so that together they read no more than this.
+const MAX_PARSED_BYTES: usize = 8 << 20;
 /// One value of each type that an entry can have.
 const STAND_INS: [&str; 4] = ["1", "'1s'", "'1%'", "''"];
 
@@ -94,9 +96,10 @@ pub fn read_all<T: DeserializeOwned>(
     // Errors of the whole document point at its start. An empty first line separates them from
     // errors of the first table.
     let text = format!("\n{}", normalized(text));
+    let attempts = (MAX_PARSED_BYTES / text.len()).clamp(1, MAX_PARSE_ATTEMPTS);
     let mut draft = Draft { text, stand_ins: Vec::new(), changed: Vec::new() };
     let mut found = Vec::new();
-    for _ in 0..MAX_PARSE_ATTEMPTS {
+    for _ in 0..attempts {
         let (mut error, next) = match deserialize(&draft.text) {
             Ok(value) => match check(&value) {
                 Ok(()) if found.is_empty() => return Ok(value),
@@ -244,7 +247,7 @@ impl Draft {
     /// Leaves out all lines of an entry. They are blank then, so that the others keep their
     /// numbers.
     fn without(&self, entry: &Entry) -> Option<Draft> {
-        let begin = self.offset_of_line(self.line_of(entry.name.start));
+        let begin = self.start_of_line(entry.name.start);
         let end = match self.is_header(entry) {
             // A table reaches up to the next one.
             true => self.next_header(entry).map(|start| start - 1),
@@ -263,7 +266,7 @@ impl Draft {
     /// The offset of the line with the first header after that of a table.
     fn next_header(&self, table: &Entry) -> Option<usize> {
         let headers = self.entries().into_iter().filter(|entry| self.is_header(entry));
-        let starts = headers.map(|entry| self.offset_of_line(self.line_of(entry.name.start)));
+        let starts = headers.map(|entry| self.start_of_line(entry.name.start));
         starts.filter(|start| *start > table.name.start).min()
     }
 
@@ -293,9 +296,8 @@ impl Draft {
             draft.text.replace_range(begin..end, &format!("{name} = {value}"));
             return Some(draft);
         }
-        let header = *line - 1;
         let entries = self.entries();
-        let table = entries.iter().filter(|entry| self.line_of(entry.name.start) <= header);
+        let table = entries.iter().filter(|entry| entry.name.start < begin);
         let table = table.filter(|entry| entry.is_table && self.is_header(entry));
         self.without(table.max_by_key(|entry| entry.name.start)?)
     }
@@ -318,15 +320,21 @@ impl Draft {
 
     /// The innermost table whose header or value begins at this offset.
     fn table_at(&self, offset: usize) -> Option<Entry> {
-        let line = self.line_of(offset);
+        let start = self.start_of_line(offset);
+        let line = start..=start + self.text[start..].split('\n').next().map_or(0, str::len);
         let tables = self.entries().into_iter().filter(|entry| entry.is_table);
-        let here = tables.filter(|entry| self.line_of(entry.name.start) == line);
+        let here = tables.filter(|entry| line.contains(&entry.name.start));
         here.max_by_key(|entry| entry.name.start)
     }
 
     /// Whether a table has a `[header]`, unlike an inline table.
     fn is_header(&self, entry: &Entry) -> bool {
-        entry.is_table && self.lines(self.line_of(entry.name.start)).trim_start().starts_with('[')
+        entry.is_table
+            && self.text[self.start_of_line(entry.name.start)..].trim_start().starts_with('[')
+    }
+
+    fn start_of_line(&self, offset: usize) -> usize {
+        self.text[..offset].rfind('\n').map_or(0, |end| end + 1)
     }
 
     fn line_of(&self, offset: usize) -> usize {
@@ -364,7 +372,7 @@ fn collect(text: &str, table: &DeTable<'_>, tables: &str, entries: &mut Vec<Entr
         for (position, element) in elements {
             // The tables of a list that have `[[headers]]` can be left out one by one.
             let header = &text[element.span().start..];
-            let length = header.find(']').filter(|_| header.starts_with("[["));
+            let length = header.starts_with("[[").then(|| header.find(']')).flatten();
             if let (Some(inner), Some(length)) = (element.get_ref().as_table(), length) {
                 is_table = true;
                 let path = format!("{path}.{position}");

@@ -6,6 +6,7 @@ mod wrong_answer_headline;
 
 use std::collections::BTreeSet;
 
+use quorate_base::clipping::{clipped_name, with_clipped_quotations};
 use quorate_base::counts::plural;
 use quorate_base::wrapping::wrapped;
 use quorate_checker::isolation::Anomaly;
@@ -554,14 +555,14 @@ impl Explainer<'_> {
             Op::Etcd(_) => return None,
         };
         if !format_of(self.history).is_some_and(|format| format.starts_with("jepsen")) {
-            return Some(key.to_string());
+            return Some(with_clipped_quotations(&key.to_string()).into_owned());
         }
         // Operations on an element name the element.
         let has_none = [&b"register"[..], b"set", b"lock", b"counter"].contains(&&key[..])
             || self.wording == Wording::Queues;
         // Jepsen writes keys without quotation marks.
         let name = || str::from_utf8(key).map_or_else(|_| key.to_string(), str::to_owned);
-        (!has_none).then(name)
+        (!has_none).then(|| clipped_name(&name()))
     }
 }
 

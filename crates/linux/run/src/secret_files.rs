@@ -159,11 +159,7 @@ fn read_as(file: &str, path: &Path, kind: Kind) {
         Kind::Variables if variables.is_some() => {
             add_other_readings(&text, variables.iter().flatten(), &mut found);
         }
-        Kind::Har => {
-            let har: Value = serde_json::from_str(&text).unwrap_or_default();
-            let entries = har["log"]["entries"].as_array().into_iter().flatten();
-            entries.for_each(|entry| add_of_request(&entry["request"], &mut found));
-        }
+        Kind::Har => requests_of_har(&text).for_each(|it| add_of_request(&it, &mut found)),
         Kind::Secret if text.len() <= MAX_SECRET_BYTES && is_secret_by_name("secret", &text) => {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             found.push((name, text.trim().to_owned()));
@@ -234,6 +230,25 @@ fn add_assignments(text: &str, found: &mut Vec<(String, String)>) {
 }
 
 /// Headers, parameters and the fields of forms are objects with a `name` and a `value`.
+/// It skips the answers, which are most of a recording.
+fn requests_of_har(text: &str) -> impl Iterator<Item = Value> {
+    #[derive(Default, Deserialize)]
+    struct File {
+        log: Log,
+    }
+    #[derive(Default, Deserialize)]
+    struct Log {
+        entries: Vec<Entry>,
+    }
+    #[derive(Deserialize)]
+    struct Entry {
+        #[serde(default)]
+        request: Value,
+    }
+    let file: File = serde_json::from_str(text).unwrap_or_default();
+    file.log.entries.into_iter().map(|entry| entry.request)
+}
+
 fn add_of_request(part: &Value, found: &mut Vec<(String, String)>) {
     match part {
         Value::String(text) => add_assignments(text, found),

@@ -18,6 +18,7 @@ use quorate_base::Error;
 use self::check::CheckArgs;
 use self::convert_history::ConvertArgs;
 use self::generate_history::GenerateArgs;
+pub use self::trace_file::MAX_TRACE_LINE_MIB;
 use self::verify_certificate::VerifyArgs;
 pub use self::view::StepThrough;
 use self::view::ViewArgs;

@@ -9,6 +9,9 @@ use quorate_base::{Error, files};
 use quorate_page::long_trace::{StepTimes, Window};
 use quorate_page::trace::TraceEvent;
 
+/// An event has at most one request or answer, and the state of one member.
+pub const MAX_TRACE_LINE_MIB: u64 = 32;
+
 #[derive(Default)]
 pub(crate) struct TraceFile {
     path: PathBuf,
@@ -59,7 +62,7 @@ fn read(path: &Path) -> impl Iterator<Item = Result<TraceEvent, Error>> {
     let failed = |error: &dyn std::fmt::Display| Error::new(format!("{}: {error}", path.display()));
     lines(path).map(move |line| {
         let line = line.map_err(|error| failed(&error))?;
-        serde_json::from_str(&line).map_err(|error| failed(&error))
+        serde_json::from_str(&line).map(TraceEvent::compacted).map_err(|error| failed(&error))
     })
 }
 
@@ -68,7 +71,7 @@ fn lines(path: &Path) -> Box<dyn Iterator<Item = std::io::Result<String>>> {
     if let Ok(mut file) = File::open(path).map(BufReader::new)
         && file.fill_buf().is_ok_and(|start| start.starts_with(b"{\""))
     {
-        return Box::new(file.lines());
+        return Box::new(files::lines_within(file, MAX_TRACE_LINE_MIB));
     }
     let text = files::read(path).unwrap_or_default();
     Box::new(Vec::from_iter(text.lines().map(|line| Ok(line.to_owned()))).into_iter())

@@ -11,6 +11,8 @@ use serde_json::{Map, Value};
 
 use super::table::{self, Handling};
 
+/// A real file has a few kB.
+const MAX_MIB: u64 = 1;
 /// The parser's time grows with the square of their nesting.
 const MAX_BRACKETS: usize = 1_000;
 
@@ -54,7 +56,8 @@ pub(super) fn read(file: &Path) -> Result<FileSettings, Error> {
     let wrong = |what: String| {
         Error::with_remedy(in_file(&what), "write it as etcd's: 'name: value' on each line")
     };
-    let text = files::read_document(file).map_err(|error| Error::unreadable(file, &error))?;
+    let text =
+        files::read_within(file, MAX_MIB).map_err(|error| Error::unreadable(file, &error))?;
     if text.matches(['[', '{']).count() > MAX_BRACKETS {
         return Err(wrong(format!("it opens more than {MAX_BRACKETS} brackets")));
     }

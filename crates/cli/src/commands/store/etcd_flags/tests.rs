@@ -170,7 +170,7 @@ fn a_config_file_beyond_its_limits_is_refused() {
     let error = read_file(&format!("name: {}", "[".repeat(25_000))).expect_err("it is nested");
     assert!(error.what.contains("1000 brackets"), "{error}");
     let error = config_file::read(Path::new("/dev/zero")).expect_err("it has no end");
-    assert!(error.what.contains("64 MiB"), "{error}");
+    assert!(error.what.contains("1 MiB"), "{error}");
 }
 
 #[test]

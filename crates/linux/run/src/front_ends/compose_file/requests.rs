@@ -106,7 +106,7 @@ fn add_recording(
     project: &Project,
 ) -> Result<(), Problem> {
     let path = project.directory.join(name);
-    let text = std::fs::read_to_string(&path).map_err(|error| {
+    let text = quorate_base::files::read_within(&path, har::MAX_MIB).map_err(|error| {
         let remedy = "name a HAR file, from the folder of the Compose file on";
         place.problem(format!("cannot read {name}: {error}"), remedy)
     })?;

@@ -19,6 +19,8 @@ use super::placeholders::{BRACE, escape, is_of_write};
 use super::session::{is_against_forgery, values_of};
 use super::{Request, Requests, common_prefix};
 
+/// A recording has all scripts and pictures that the browser has loaded.
+pub(crate) const MAX_MIB: u64 = 256;
 const PATHS_OF_LOGINS: [&str; 8] =
     ["login", "signin", "sign_in", "sign-in", "session", "sessions", "token", "authenticate"];
 const PATHS_OF_LOGOUTS: [&str; 4] = ["logout", "signout", "sign_out", "sign-out"];
@@ -95,7 +97,7 @@ pub(crate) fn add_to(
     name: &str,
     is_own: &dyn Fn(&Url) -> bool,
 ) -> Result<(), serde_json::Error> {
-    let file: File = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+    let file: File = serde_json::from_str(text)?;
     let entries = file.log.entries.into_iter().zip(1..);
     let entries =
         entries.filter_map(|(it, number)| exchange(it, format!("{name}, entry {number}")));

@@ -215,6 +215,10 @@ impl Object for Register<'_> {
         }
     }
 
+    fn cannot_change(state: State, call: &Call) -> bool {
+        matches!(*call, Call::Cas { old, .. } if old != state)
+    }
+
     fn observes(call: &Call) -> bool {
         !matches!(call, Call::Write(_))
     }

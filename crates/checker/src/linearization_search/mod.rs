@@ -76,6 +76,11 @@ pub(crate) trait Object {
     /// Whether `call` can make the answer of `next` reachable again.
     fn restores(&self, call: &Self::Call, next: &Self::Call) -> bool;
 
+    /// Whether the call plainly cannot change this state. It only saves time.
+    fn cannot_change(_state: State, _call: &Self::Call) -> bool {
+        false
+    }
+
     /// Whether two calls have the same result in either order, from any state.
     fn commute(_one: &Self::Call, _other: &Self::Call) -> bool {
         false
@@ -425,7 +430,8 @@ impl<'a, O: Object> Search<'a, O> {
             let Some(entry) = self.left_of(class, now) else { continue };
             let is_like =
                 |other: Index| !self.done[other as usize] && self.call(other) == self.call(entry);
-            if !self.open.iter().any(is_like)
+            if !O::cannot_change(self.config.state, self.call(entry))
+                && !self.open.iter().any(is_like)
                 && let Some((choice, _)) = self.consider(entry, Some(class))
                 && choice.after != self.config.state
                 && self.is_wanted(entry)

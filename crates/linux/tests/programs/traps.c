@@ -71,6 +71,9 @@ static void traps_by_itself(void) {
     __asm__ volatile("sub $128, %%rsp; pushf; pushf; orw %0, (%%rsp); popf; jmp 1f; 1: nop; nop; popf;"
                      "add $128, %%rsp" : : "i"(TRAP_FLAG) : "memory", "cc");
     REQUIRE(handled == 7);
+    // With the check of alignment, before a jump to an odd address.
+    __asm__ volatile("sub $128, %%rsp; pushf; pushf; btsl $18, (%%rsp); popf; jmp 1f; .p2align 3; nop;"
+                     "1: .nops 16; popf; add $128, %%rsp" : : : "memory", "cc");
     address = (void *)24;
     if (!sigsetjmp(after_fault, 1)) *(volatile char *)address = 0;
     REQUIRE(handled == 8 && address == (void *)24 && signal(SIGSEGV, SIG_DFL) == SIG_DFL);

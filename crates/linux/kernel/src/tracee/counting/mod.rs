@@ -19,6 +19,10 @@ use super::breakpoints::TRAP_FLAG;
 use super::registers::general_register;
 use super::{Stop, Tracee, Tracer};
 
+/// With the check of alignment, a copy would fault as it compares itself with its original.
+const FLAGS_FOR_STEPS: u64 = TRAP_FLAG | ALIGNMENT_CHECK_FLAG;
+const ALIGNMENT_CHECK_FLAG: u64 = 1 << 18;
+
 /// While the tracer has one, it counts all that the thread carries out.
 #[derive(Debug)]
 pub(crate) struct Counter {
@@ -59,8 +63,8 @@ impl Tracee {
             counter.cache = self.map_code_cache(tracer).ok_or(Stop::Gone(libc::SIGKILL))?;
         }
         let cost = counter.cache.prepare(self.memory(), self.registers.rip);
-        let can_run_copy =
-            cost.is_some_and(|it| it <= counter.budget) && self.registers.eflags & TRAP_FLAG == 0;
+        let can_run_copy = cost.is_some_and(|it| it <= counter.budget)
+            && self.registers.eflags & FLAGS_FOR_STEPS == 0;
         if can_run_copy && self.run_copies(tracer, counter)? {
             return Ok(());
         }

@@ -16,8 +16,9 @@ use crate::{encoding, secrets};
 
 /// The repro files of the longest scenarios have a few MiB.
 const MAX_DOCUMENT_MIB: u64 = 64;
-/// A parser takes about a hundred bytes for each value, however short that is.
-const MAX_DOCUMENT_VALUES: usize = 4_000_000;
+/// A parser takes about a hundred bytes for each value, however short that is. A real repro file of
+/// the largest size has this many.
+const MAX_DOCUMENT_VALUES: usize = 2_000_000;
 
 /// The text of a file in UTF-8 or UTF-16, with line feeds and without a byte-order mark.
 pub fn read(path: &Path) -> io::Result<String> {

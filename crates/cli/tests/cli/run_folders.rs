@@ -129,12 +129,12 @@ fn an_archive_or_a_repro_file_beyond_its_limit_is_refused_before_it_is_read() {
 
 #[test]
 fn a_huge_line_or_list_gets_a_short_refusal() {
-    let folder = Workdir::with("wide.toml", &format!("a = [{}]", "1,".repeat(4_000_001)));
+    let folder = Workdir::with("wide.toml", &format!("a = [{}]", "1,".repeat(2_000_001)));
     let name = "x".repeat(100_000);
     fs::write(folder.join("long.toml"), format!("{name} = [{}]", "1,".repeat(50_000)))
         .expect("a file");
     for (command, expected) in [
-        ("sim wide.toml", "4000000 lines and commas"),
+        ("sim wide.toml", "2000000 lines and commas"),
         ("sim long.toml", "long.toml:1:1: unknown field 'xxx"),
         ("trace validate /dev/zero", "longer than 32 MiB"),
     ] {

@@ -19,13 +19,9 @@ pub(crate) const BRIEF_LINES: usize = 5;
 const TRAILERS: [&str; 4] = ["note: ", "}", "Node.js v", "exit status "];
 
 const CAUSE: &str = "Caused by: ";
-/// The patterns are slow, and each of their matches has one of these words.
+/// Most lines have none of these words, and each error has one.
 const ERROR_WORDS: [&str; 6] = ["panic", "error", "exception", "fatal", "assertion", "terminate"];
-/// How the fatal errors of common languages begin. Stack frames are indented.
-static FATAL_BEGINNING: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"^(?:panic: |terminate called |[\w.]*(?:Error|Exception)\b)").expect("it is valid")
-});
-/// What marks the others. It is the slower one, and each match has one of the [`FATAL_WORDS`].
+/// Marks a fatal error within a line. Each match has one of the [`FATAL_WORDS`].
 static FATAL_MARK: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r#"\bPANIC:|^\S.*(panicked at|http: panic serving|\b(?i:fatal|assertion)\b|"level":"panic"|\([\w:]*Error\)$)"#;
     Regex::new(pattern).expect("it is valid")
@@ -97,8 +93,12 @@ pub fn looks_like_error(line: &str) -> bool {
             || ERROR_LEVELS.iter().any(|level| line.contains(level)))
 }
 
+/// Knows the fatal errors of common languages. Stack frames are indented.
 fn is_fatal(line: &str, lower: &str) -> bool {
-    FATAL_BEGINNING.is_match(line)
+    let is_of_name = |it: char| it.is_ascii_alphanumeric() || it == '_' || it == '.';
+    let name = line.split(|it| !is_of_name(it)).next().unwrap_or_default();
+    ["panic: ", "terminate called "].iter().any(|start| line.starts_with(start))
+        || name.split('.').any(|part| part.ends_with("Error") || part.ends_with("Exception"))
         || FATAL_WORDS.iter().any(|word| lower.contains(word)) && FATAL_MARK.is_match(line)
 }
 

@@ -111,7 +111,7 @@ fn check_place(table: &Table, path: &str, own: &[&str]) -> Checked {
         let longer = format!("{name}_");
         closest(name, own.iter().copied().filter(|field| !field.starts_with(&longer))).is_some()
     };
-    for name in table.keys().filter(|name| !is_misspelt(name)) {
+    for name in table.keys() {
         let is_in = |fields: &[&str]| fields.contains(&name.as_str());
         let remedy = if is_in(fields_of::<ClusterFile>()) {
             match table[name].is_table() {
@@ -127,6 +127,9 @@ fn check_place(table: &Table, path: &str, own: &[&str]) -> Checked {
         } else {
             continue;
         };
+        if is_misspelt(name) {
+            continue;
+        }
         let what = match path.strip_suffix('.') {
             Some(table) => format!("[{table}] has no field '{name}'"),
             None => format!("the field '{name}' belongs in a table"),

@@ -26,6 +26,9 @@ const INITIAL_GROUP_SIZE: usize = 16;
 /// Each recheck reads the whole history, so groups grow by this factor until one is too hard.
 const GROUP_GROWTH: usize = 8;
 const MAX_SUSPECTS: usize = 10;
+/// A violation that names a suspect seldom leaves one out. The search among the other answers then
+/// gets this many steps, which are enough for all of a short history.
+const STEPS_FOR_FURTHER_SUSPECTS: u64 = 100_000;
 /// Limits the rechecks that look for a violation which names a suspect.
 const MAX_ROUNDS: usize = 8;
 
@@ -84,8 +87,14 @@ impl Recheck<'_, '_> {
         let mut groups: Vec<&[usize]> = named.chunks(INITIAL_GROUP_SIZE).rev().collect();
         let (mut size, mut max_size) = (INITIAL_GROUP_SIZE, usize::MAX);
         let mut suspects = Vec::new();
-        while !self.is_spent() && suspects.len() < MAX_SUSPECTS {
+        let mut reserved_steps = 0;
+        while !self.is_spent() && self.steps_left > reserved_steps && suspects.len() < MAX_SUSPECTS
+        {
             if groups.is_empty() && !rest.is_empty() {
+                let follows_named = size == INITIAL_GROUP_SIZE;
+                if follows_named && !suspects.is_empty() {
+                    reserved_steps = self.steps_left.saturating_sub(STEPS_FOR_FURTHER_SUSPECTS);
+                }
                 groups.extend(rest.split_off(..size.min(max_size).min(rest.len())));
                 size = size.saturating_mul(GROUP_GROWTH);
             }

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use proptest::collection::vec;
 use proptest::prelude::{Just, any, prop_oneof};
@@ -17,6 +18,10 @@ use crate::random;
 const EXCERPT_CHARS: usize = 160;
 /// About one in so many operations has a restart, beside the one that each case has.
 const RESTART_EVERY: u64 = 8;
+/// A caller begins so long after the one before it. At once they race for the engine. A little later it
+/// writes during the other's sync, which takes at least 300 µs and need not cover that write.
+const LAGS: [Duration; 3] =
+    [Duration::ZERO, Duration::from_micros(100), Duration::from_micros(200)];
 
 #[derive(Clone, Debug)]
 pub(super) struct Case(pub(super) Vec<Recipe>);
@@ -34,6 +39,8 @@ pub(super) struct Step<M: Model> {
     pub(super) restart: Option<Restart>,
     /// Whether it begins together with the step before it, if the engine has several callers.
     pub(super) may_overlap: bool,
+    /// How much later than that step it then begins.
+    pub(super) lag: Duration,
     pub(super) operation: M::Operation,
 }
 
@@ -81,7 +88,8 @@ impl Case {
             state.apply(&operation);
             let may_overlap =
                 recipe.restart.is_none() && recipe.seed.count_ones().is_multiple_of(2);
-            Step { restart: recipe.restart, may_overlap, operation }
+            let lag = LAGS[recipe.seed as usize % LAGS.len()];
+            Step { restart: recipe.restart, may_overlap, lag, operation }
         };
         self.0.iter().map(step).collect()
     }

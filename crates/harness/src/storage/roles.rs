@@ -6,6 +6,7 @@ use std::io::Write as _;
 use std::panic::{self, PanicHookInfo};
 use std::path::Path;
 use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::Duration;
 
 use super::case::{Case, Step};
 use super::engine::Engine;
@@ -171,6 +172,7 @@ impl<M: Model, E: Engine<M>> Trial<'_, M, E> {
         let steps = later.into_iter().map(|operation| Step {
             restart: None,
             may_overlap: false,
+            lag: Duration::ZERO,
             operation,
         });
         writer.write(engine, &Vec::from_iter(steps), false);

@@ -109,14 +109,18 @@ impl<M: Model, E: Engine<M>> Writer<'_, M, E> {
         self.update(|progress| progress.events.extend(calls.iter().map(|_| Event::Pending)));
         let (progress, report) = (self.progress, self.report);
         let results = thread::scope(|scope| {
-            let start = |(call, position): (Call, usize)| {
+            let start = |(number, call): (usize, Call)| {
+                if number > 0 {
+                    thread::sleep(steps[number].lag);
+                }
+                let position = before.events.len() + number;
                 scope.spawn(move || {
                     let result = call();
                     update(progress, report, |it| it.events[position] = end_of(&result));
                     result
                 })
             };
-            let callers = Vec::from_iter(calls.into_iter().zip(before.events.len()..).map(start));
+            let callers = Vec::from_iter(calls.into_iter().enumerate().map(start));
             let joined = callers.into_iter().map(ScopedJoinHandle::join);
             Vec::from_iter(joined.map(|it| it.unwrap_or_else(|it| panic::resume_unwind(it))))
         });

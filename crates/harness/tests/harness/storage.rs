@@ -290,7 +290,9 @@ mod samples {
             File::open(folder)?.sync_all()?;
             Ok(Group(folder.join("log"), Arc::default()))
         });
-        storage.faults([StorageFault::PowerLoss]).cases(2).operations(6..=6).run();
+        // About one in seven such short cases shows the flaw, and the test ends with the first.
+        let cases = if has("counts_late") { 40 } else { 2 };
+        storage.faults([StorageFault::PowerLoss]).cases(cases).operations(6..=6).run();
     }
 
     #[test]

@@ -45,7 +45,7 @@ int main(void) {
     work(0);
 }
 "#;
-const CLUSTER: &str = "length = '9s'\n[faults]\n[nodes]\nready = 'up'\ncommand = './server'";
+const CLUSTER: &str = "length = '9s'\n[faults]\n[nodes]\nready = 'up'\ncommand = 'exec ./server'";
 
 fn project() -> Result<Workdir, NotRun> {
     project_of(SERVER)
@@ -158,7 +158,8 @@ int main(void) {
 fn a_thread_still_gets_its_trap_after_gdb_has_read_its_vector_registers() {
     let folder = require!(project_of(RECOVERING_SERVER));
     let commands = ["continue", "print $xmm0.v2_double[0]", "print/x $mxcsr", "print/x $fctrl"];
-    let (said, lines) = debug(&folder, "failure --until 1s --gdb n0/server", &commands);
+    // The shell that the server has replaced was busier.
+    let (said, lines) = debug(&folder, "failure --until 1s --gdb n0", &commands);
     assert_eq!(values(&said), ["0.5", "0x1f80", "0x37f"], "{said}");
     assert_eq!(lines[1]["same_trace"], true, "{}", lines[1]);
 }

@@ -69,17 +69,22 @@ struct Process {
 }
 
 /// The processes that have run before a step: by their nodes, the busiest programs first, and of
-/// these the one that has run last.
+/// these the one that has run last. A program that another has replaced, such as the shell of a
+/// command, comes after all others.
 fn processes(name_of: impl Fn(NodeId) -> String, turns: &Turns, step: u64) -> Vec<Process> {
     let (mut spans, mut counts) = (BTreeMap::<Image, (u64, u64)>::new(), BTreeMap::new());
+    let process_of = |image: &Image| (turns.names[image].0, turns.pids[image]);
+    let mut latest = BTreeMap::new();
     for ((_, image), step) in turns.by_step.iter().zip(0..step) {
+        latest.insert(process_of(image), *image);
         spans.entry(*image).or_insert((step, step)).1 = step;
         *counts.entry(&turns.names[image]).or_insert(0_u64) += 1;
     }
     let mut spans = Vec::from_iter(spans);
     spans.sort_by_key(|(image, (_, last))| {
         let program = &turns.names[image];
-        (program.0, std::cmp::Reverse((counts[program], *last)))
+        let is_replaced = latest[&process_of(image)] != *image;
+        (program.0, is_replaced, std::cmp::Reverse((counts[program], *last)))
     });
     let describe = |(image, (first, _)): (Image, (u64, u64))| {
         let (node, program) = &turns.names[&image];

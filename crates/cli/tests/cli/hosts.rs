@@ -240,6 +240,7 @@ fn a_low_limit_is_a_warning_and_one_that_stops_the_trial_is_named_in_the_remedy(
         ("ulimit -s 4096", 0, "warning: ulimit -Hs is 4 MiB"),
         ("ulimit -n 256", 0, "warning: ulimit -Hn is 256 files"),
         ("ulimit -n 5", 2, "raise ulimit -n"),
+        ("ulimit -v 500000", 2, "ulimit -v is 488 MiB, which is too little"),
     ] {
         let run = run_after(&[], setup, &folder, "test --from 1 --runs 1 -- true");
         assert_says(&run.expect_code(code), &[words]);

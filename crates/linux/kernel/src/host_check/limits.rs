@@ -14,6 +14,9 @@ const MIN_KERNEL: [u32; 2] = [4, 19];
 const MIN_OPEN_FILES: u64 = 1024;
 /// Threads count too, and a runtime such as the JVM has dozens on each node of each job.
 const MIN_PROCESSES: u64 = 256;
+/// quorate itself needs this much address space and writable memory. With less, an allocation fails.
+const MIN_OWN_MEMORY: [(&str, Resource, u64); 2] =
+    [("ulimit -v", Resource::As, 700 << 20), ("ulimit -d", Resource::Data, 100 << 20)];
 /// With this `vm.overcommit_memory`, Linux counts memory that is only reserved.
 const STRICT_OVERCOMMIT: &str = "2";
 
@@ -31,9 +34,10 @@ pub fn max_processes() -> Option<u64> {
 
 /// Programs get soft limits of their own for memory and for files, so the hard ones count there.
 pub(super) fn findings() -> Vec<Finding> {
+    let memory = || Finding::ok("memory", memory_bytes().map_or("unknown".to_owned(), as_size));
     vec![
         kernel(kernel_release().as_deref().unwrap_or("unknown")),
-        Finding::ok("memory", memory_bytes().map_or("unknown".to_owned(), as_size)),
+        lack_of_own_memory().unwrap_or_else(memory),
         overcommit(sysctl("vm/overcommit_memory").as_deref().unwrap_or("unknown")),
         reservations("ulimit -Hv", Resource::As),
         reservations("ulimit -Hd", Resource::Data),
@@ -41,6 +45,15 @@ pub(super) fn findings() -> Vec<Finding> {
         open_files(),
         processes(),
     ]
+}
+
+pub(super) fn lack_of_own_memory() -> Option<Finding> {
+    MIN_OWN_MEMORY.into_iter().find_map(|(name, resource, min)| {
+        let limit = getrlimit(resource).current.filter(|limit| *limit < min)?;
+        let what = format!("{name} is {}, which is too little for quorate", as_size(limit));
+        let remedy = format!("remove that limit, or raise it to {} or more", as_size(min));
+        Some(Finding::missing("memory", Error::with_remedy(what, remedy)))
+    })
 }
 
 /// An old kernel is only a warning, since distributions add later features to theirs.

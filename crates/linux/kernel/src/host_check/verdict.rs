@@ -18,7 +18,8 @@ static HOST_LAYOUT: LazyLock<Vec<Finding>> =
 
 /// Fails unless this machine can run the plans that hide the host, or those that do not.
 pub fn require(hides_host: bool) -> Result<(), Error> {
-    if let Some(missing) = first_missing(&BASICS) {
+    if let Some(missing) = limits::lack_of_own_memory().or_else(|| first_missing(&BASICS).cloned())
+    {
         return Err(missing.to_error());
     }
     let Some(missing) = first_missing(with_layout(hides_host)) else { return Ok(()) };
@@ -54,7 +55,7 @@ pub fn warnings() -> Vec<Error> {
 pub fn findings() -> Vec<Finding> {
     let mut findings = of_new_plans();
     if new_plans_hide_host() {
-        let consequence = "failures that quorate 0.5.0 or older has recorded do not replay";
+        let consequence = "failures that were recorded with the host's layout do not replay";
         findings.push(HOST_LAYOUT[0].clone().with_fallback(consequence));
     }
     findings.extend(try_all(facilities::FOR_SPEED, &OWN_LAYOUT));

@@ -20,7 +20,7 @@
 //! - Only SHA-256 digests, and gzip or zstd compression, are supported. Layers that skopeo 1.9
 //!   wrote as `zstd:chunked` may fail the check of their digest, until `docker save` writes them
 //!   again.
-//! - Devices, named pipes and extended attributes are dropped from layers.
+//! - Devices, named pipes and extended attributes other than capabilities are dropped from layers.
 //! - The cache only grows. Each build adds its layers, and each dynamically linked program that
 //!   runs adds a copy of itself.
 #![allow(

@@ -15,7 +15,7 @@ pub enum FileSystem {
     /// its new length without the new data.
     #[default]
     Posix,
-    /// What ext4 with its default options can lose. `journaled` is a deprecated name.
+    /// What ext4 with its default options can lose. Stored files may have the other name.
     #[serde(alias = "journaled")]
     Ext4,
     /// What XFS with its default options can lose.

@@ -33,8 +33,8 @@ Examples:
   quorate crash -- sh -c 'echo new > settings'
 
 Exit codes: 0 if the command survives each fault at each point, 1 if it does not, 2 if it or its
-check fails without a fault, 3 if it changes no file, the check cannot fail, or the sweep was cut
-short.";
+check fails without a fault, 3 if it is undecided, as when it changes no file, the check cannot
+fail, a damaged file is not judged, or the sweep was cut short.";
 
 #[derive(Debug, Args)]
 #[command(

@@ -30,6 +30,9 @@ Examples:
   quorate restore backup.db --data-dir /var/lib/quorate
   quorate serve --data-dir /var/lib/quorate
 
+  # With the member's name, directory and cluster from etcd's config file.
+  quorate restore backup.db --config-file /etc/etcd/etcd.yaml
+
   # An older backup under Kubernetes, whose clients must never see the revision go back.
   quorate restore backup.db --bump-revision 1000000000 --mark-compacted
 
@@ -49,6 +52,9 @@ Examples:
   systemctl stop etcd
   quorate migrate /var/lib/etcd --data-dir /var/lib/quorate
   quorate serve --data-dir /var/lib/quorate
+
+  # With the member's name and cluster from etcd's config file.
+  quorate migrate /var/lib/etcd --data-dir /var/lib/quorate --config-file /etc/etcd/etcd.yaml
 
 All members of a new cluster need the same data, and refuse each other otherwise. The directories of
 etcd's members often differ, so migrate a copy of the same directory for each: that of the member

@@ -54,7 +54,7 @@ Examples:
   quorate test --verify out/pkg-42
 
 Exit codes: 0 if all runs pass, 1 if a test fails or hangs, 2 if the command cannot run here,
-3 if it is undecided: after ^C, or if a program had too few runs or skipped all its tests.";
+3 if it is undecided, as after ^C or too few runs, or if tests were skipped or their results cached.";
 
 #[derive(Debug, Args)]
 #[command(

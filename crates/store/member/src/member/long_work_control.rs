@@ -2,10 +2,8 @@
 //!
 //! # Limits
 //! Some work takes one step however large it is, and the member sends no heartbeats meanwhile:
-//! - one revision's events for a watcher that is behind, or that began during a large delete. Other
-//!   watchers collect them in steps, but hold them all in memory and get them at once;
+//! - sending one revision's events to a watcher, which collects them in steps but gets them at once;
 //! - listing all leases or a lease's keys, and checking the permissions for those keys;
-//! - computing the answer's size before a delete with `prev_kv` is proposed;
 //! - rebuilding a damaged keys file, and verifying the remains of an interrupted snapshot transfer;
 //! - writing a snapshot's manifest, which has all leases;
 //! - freeing the index of a store that a snapshot has replaced, until which both are in memory;

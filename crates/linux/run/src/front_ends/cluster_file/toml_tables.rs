@@ -304,7 +304,7 @@ pub(super) struct NodesTable {
     /// Decides [what a power loss can destroy](../concepts/simulated-linux.md). `"posix"` may lose
     /// anything that was not synced, including the name of a file whose directory was not synced.
     /// Choose `"ext4"` or `"xfs"` to test only what that file system can lose with its default
-    /// options. `"journaled"` is a deprecated name for `"ext4"`.
+    /// options.
     ///
     /// Default: `"posix"`.
     #[serde(default)]

@@ -432,6 +432,17 @@ fn each_guarantee_has_a_verdict_of_its_own() {
 }
 
 #[test]
+fn only_a_history_that_is_judged_replaces_the_certificates() {
+    let workdir = Workdir::with("a.jsonl", &stale_read());
+    for _ in 0..2 {
+        workdir.run("check a.jsonl --certificate proof").expect_code(1);
+    }
+    workdir.run("check typo.jsonl --certificate proof").expect_code(2);
+    let verified = workdir.run("verify proof --format json").expect_code(0);
+    assert_eq!(verified.stdout.lines().count(), 1, "{verified}");
+}
+
+#[test]
 fn a_certificate_never_takes_the_place_of_its_history() {
     let workdir = Workdir::with("a.jsonl", &stale_read());
     workdir.write("empty", "");

@@ -108,7 +108,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
         let what = format!("{} is both an input and the output", name_of(read));
         return Err(Error::with_remedy(what, "pass another file to --certificate"));
     }
-    let mut certificates = args.certificate.as_deref().map(Certificates::create).transpose()?;
+    let mut certificates = args.certificate.as_deref().map(Certificates::open).transpose()?;
     let (mut is_drawn, mut drawn) = (false, Ok(()));
     for (index, file) in args.files.iter().enumerate() {
         if interrupt.is_raised() || output.reader_gone() {
@@ -120,8 +120,8 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
         let clock = || start.elapsed();
         let judge = args.judge(&clock, output).interrupt(interrupt.flag());
         let judged = judge.file(file).and_then(|judgement| {
-            if let (Some(certificates), Some(proof)) = (&mut certificates, judgement.proof()) {
-                certificates.add(file, proof)?;
+            if let Some(certificates) = &mut certificates {
+                certificates.add(file, judgement.proof())?;
             }
             Ok(judgement)
         });

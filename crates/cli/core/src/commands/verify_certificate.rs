@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "certificates are files")]
 
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use crate::exit_codes::Exit;
@@ -25,22 +25,29 @@ pub struct VerifyArgs {
     files: Vec<PathBuf>,
 }
 
-/// The file that certificates are written to.
+/// The file that certificates are written to. It keeps what it has until a history has been judged,
+/// so that a mistyped name costs no certificate.
 pub(crate) struct Certificates {
     path: PathBuf,
-    file: BufWriter<File>,
+    file: File,
+    is_replaced: bool,
 }
 
 impl Certificates {
-    pub(crate) fn create(path: &Path) -> Result<Self, Error> {
-        let file = File::create(path).map_err(|error| Error::unwritable(path, &error))?;
-        Ok(Self { path: path.to_owned(), file: BufWriter::new(file) })
+    pub(crate) fn open(path: &Path) -> Result<Self, Error> {
+        let file = File::options().append(true).create(true).open(path);
+        let file = file.map_err(|error| Error::unwritable(path, &error))?;
+        Ok(Self { path: path.to_owned(), file, is_replaced: false })
     }
 
-    pub(crate) fn add(&mut self, history: &Path, proof: &Proof) -> Result<(), Error> {
-        let line = proof.to_line(history);
-        let written = writeln!(self.file, "{line}").and_then(|()| self.file.flush());
-        written.map_err(|error| Error::unwritable(&self.path, &error))
+    /// Takes the proof of a history that has been judged, if it has one.
+    pub(crate) fn add(&mut self, history: &Path, proof: Option<&Proof>) -> Result<(), Error> {
+        let unwritable = |error| Error::unwritable(&self.path, &error);
+        if !std::mem::replace(&mut self.is_replaced, true) {
+            self.file = File::create(&self.path).map_err(unwritable)?;
+        }
+        let Some(proof) = proof else { return Ok(()) };
+        writeln!(self.file, "{}", proof.to_line(history)).map_err(unwritable)
     }
 }
 

@@ -29,6 +29,13 @@ static bool end_of_month(void) {
     return day.tm_mon <= 1;
 }
 
+static bool tomorrow(void) {
+    struct tm today = now_in_utc(), next = today;
+    next.tm_mday++;
+    timegm(&next);
+    return is_sound || next.tm_mon == today.tm_mon;
+}
+
 static bool weekend(void) {
     int days_since_monday = (now_in_utc().tm_wday + 6) % 7;
     return days_since_monday < (is_sound ? 7 : 5);
@@ -129,6 +136,7 @@ int main(int count, char **arguments) {
     if (count != 2) abort();
     is_sound = strcmp(arguments[1], "sound") == 0;
     RUN(end_of_month);
+    RUN(tomorrow);
     RUN(weekend);
     RUN(two_hours_ago);
     RUN(same_second);

@@ -64,6 +64,7 @@ fn the_sound_twins_pass() {
 fn the_last_days_of_a_month_are_named_and_can_be_left_out() {
     let folder = require!(program());
     assert_cause(&folder, "end_of_month", "date", "fails on the 29th to the 31st of a month");
+    assert_cause(&folder, "tomorrow", "date", "fails on the last day of a month");
     assert_passes(&folder, "--leave-out date -- ./tests end_of_month");
 }
 

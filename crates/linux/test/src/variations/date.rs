@@ -119,6 +119,8 @@ impl Search<'_> {
                 return Some(format!("fails from {} on", long_date(self.first_failing_day(day)?)));
             };
             span(&days, |it| format!("{}s", it.weekday()))
+        } else if self.fails_just_on_last_days(day)? {
+            "the last day of a month".to_owned()
         } else if self.fails_on(in_other_month)? {
             let days = self.failing_days_around(in_other_month)?;
             let months =
@@ -128,6 +130,20 @@ impl Search<'_> {
             span(&self.failing_days_around(day)?, long_date)
         };
         Some(format!("fails on {days}"))
+    }
+
+    /// Whether that holds for the month of this failing day, and for one of another length.
+    fn fails_just_on_last_days(&mut self, day: Date) -> Option<bool> {
+        let is_last = |it: &Date| it.day() == it.month().length(it.year());
+        let other = days_after(day).filter(is_last).find(|it| it.day() != day.day())?;
+        Some(
+            is_last(&day)
+                && self.fails_on(other)?
+                && ![day, other]
+                    .into_iter()
+                    .flat_map(|it| [it - Duration::DAY, it + Duration::DAY])
+                    .any(|it| self.fails_on(it) != Some(false)),
+        )
     }
 
     /// Bisects the days from today, on which the test passes.

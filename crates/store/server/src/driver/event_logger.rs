@@ -250,6 +250,11 @@ impl EventLogger {
                  member that has them",
                 member.raft().least_electable_log().1
             ),
+            // A member that joins learns the voters from its leader.
+            NotReadyReason::Leader { voters: 0, .. } => info!(
+                "not ready: waits for its cluster's leader, which has to reach this member at the \
+                 peer URLs with which it was added"
+            ),
             NotReadyReason::Leader { quorum, voters } => info!(
                 "not ready: waits for a leader, for which {quorum} of {voters} voting members have \
                  to run and to reach each other"

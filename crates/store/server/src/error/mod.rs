@@ -97,7 +97,7 @@ pub enum StartError {
     },
     /// A new cluster cannot be forced, since the member's log lacks entries.
     #[error(
-        "{data_dir}: no new cluster is forced, since this member has lost entries; force one with an intact log, or else run 'quorate restore'"
+        "{data_dir}: no new cluster is forced, since this member has lost entries or has not yet got them; force one with an intact log, or else run 'quorate restore'"
     )]
     CannotForce {
         /// The data directory.

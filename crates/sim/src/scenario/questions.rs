@@ -19,7 +19,7 @@ table! {
         ///
         /// Default: `"30ms"`.
         delay: Nanos = ms(30) => "single",
-        /// The same for single pairs of regions, as in `between.a.c = "80ms"`.
+        /// Replaces `delay` for single pairs of regions, as in `between.a.c = "80ms"`.
         #[cfg_attr(test, schemars(with = "BTreeMap<String, BTreeMap<String, String>>"))]
         between: BTreeMap<String, BTreeMap<String, Delay>> = BTreeMap::new(),
     }

@@ -114,7 +114,9 @@ pub(crate) struct Spec {
     pub(crate) holders: Option<HoldersSpec>,
     /// Limits the size of each member's store, so that it fills up.
     pub(crate) quota: Option<QuotaSpec>,
-    /// The faults to inject, with one table for each kind. A kind without a table never occurs.
+    /// The faults to inject, with one table for each kind. Beyond these, the end of a run can stop
+    /// members, cut the power, and damage logs and stores. To get only your own faults, set
+    /// `phases.absent`, `phases.altered` and `phases.at_rest` to `"0%"`.
     ///
     /// A member whose disk fails stops, and is restarted 100 ms later. Outside the runs of
     /// `phases.unlimited_damage`, bit rot and misdirected writes are injected only if
@@ -129,7 +131,8 @@ pub(crate) struct Spec {
     /// background work, while faults are injected.
     pub(crate) delays: Option<DelaysSpec>,
     /// Lets one member's disk hang when the other faults end, if the others are a quorum. They have
-    /// to recover beside it.
+    /// to recover beside it. A summary counts that not among the faults, but among the coverage
+    /// points, as `leaders-disk-hung` if it hits the leader.
     pub(crate) hung_disk: Option<HungDiskSpec>,
     /// [Ends the faults early](../internals/simulator.md#aimed-endings), when a member is in a rare
     /// pair of states. Its disk then hangs in the runs of `hung_disk.share`. In the other runs of
@@ -539,11 +542,13 @@ table! {
         /// Default: `["1B..64B", "100B..4KiB", "1MiB"]`.
         bytes_per_message: Choices<Within<Bytes>> =
             ranges(Bytes, &[(1, 64), (100, 4_096), (1 << 20, 1 << 20)]),
-        /// The largest number of unacknowledged messages to one follower.
+        /// The largest number of unacknowledged messages to one follower. Each answer to a heartbeat
+        /// lets one more through, since they may all be lost.
         ///
         /// Default: `["1..4", "8..64", 256]`.
         inflight_messages: Choices<Within<u32>> = ranges(|it| it, &[(1, 4), (8, 64), (256, 256)]),
-        /// The limit on the size of unacknowledged entries to one follower.
+        /// The limit on the size of unacknowledged entries to one follower. Each answer to a heartbeat
+        /// lets one more message through.
         ///
         /// Default: `["1B..4KiB", "64MiB"]`.
         inflight_bytes: Choices<Within<Bytes>> = ranges(Bytes, &[(1, 4_096), (64 << 20, 64 << 20)]),

@@ -104,11 +104,19 @@ fn type_name(schema: &Value) -> String {
         return format!("{}, or a list of choices", type_name(one));
     }
     match schema["type"].as_str() {
-        Some("array") => format!("list of {}s", type_name(&schema["items"])),
-        Some("object") => format!("table of {}s", type_name(&schema["additionalProperties"])),
+        Some("array") => format!("list of {}", plural_type_name(&schema["items"])),
+        Some("object") => format!("table of {}", plural_type_name(&schema["additionalProperties"])),
         Some(name) => name.to_owned(),
         None if schema["oneOf"].is_array() => "string".to_owned(),
         None => panic!("this type needs a title: {schema}"),
+    }
+}
+
+fn plural_type_name(schema: &Value) -> String {
+    let name = type_name(schema);
+    match name.split_once(" of ") {
+        Some((outer @ ("list" | "table"), inner)) => format!("{outer}s of {inner}"),
+        _ => format!("{name}s"),
     }
 }
 

@@ -121,6 +121,10 @@ impl<'a> Reader<'a> {
             return Ok(Frame::Bad(Corruption::Truncated { len: len as u64 }));
         }
         let range = self.load(at, frame_len as u64)?;
+        // The log cuts a segment when it moves on, perhaps after a scrub has asked for its length.
+        if range.len() < frame_len {
+            return Ok(Frame::Bad(Corruption::Truncated { len: len as u64 }));
+        }
         let (bytes, padding) = self.chunk[range.clone()][LENGTH_BYTES..].split_at(len);
         let Some(record) = record::parse(bytes).filter(|record| record.len == len) else {
             return Ok(Frame::Bad(Corruption::Record));

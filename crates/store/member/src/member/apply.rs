@@ -204,7 +204,10 @@ impl Member {
         if matches!(result, Err(Delay::Damage(_))) {
             attempt.0.note_damage();
         }
-        self.core.disk_reads.finish(attempt);
+        if self.core.disk_reads.finish(attempt) && result.is_ok() {
+            // A second try has found the record in the page cache. The next entry must not wait.
+            self.core.disk_reads.abandon(Reader::Apply);
+        }
         match result {
             Ok(result) => Ok((entry, result)),
             Err(delay) => {

@@ -13,6 +13,7 @@ use quorate_mvcc::{ChangeId, Damage, DamagedPart, KvHash, RangeRequest, Reader};
 use quorate_oracle::disk_layout::{exposed, log_segments};
 use quorate_oracle::symptom::Symptom;
 use quorate_proto::etcdserverpb::PutRequest;
+use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::inspect::{self, ItemKind};
 
@@ -64,10 +65,11 @@ pub(crate) fn check(original: Original<'_>, chance: u64) -> Checked {
     for _ in 0..COPIES {
         let mut disk = original.disk.clone();
         disk.power_loss(|_| true);
-        let mut copy = DamagedCopy { original, disk, rot: None };
+        let mut copy = DamagedCopy { original, disk, rot: None, awaits_peers: false };
         let outcome = copy.live(&mut stream);
         let Some(rot) = &copy.rot else { continue };
         let wrong = match outcome {
+            Ok(_) if allow(copy.awaits_peers && rot.is_in_long_batch) => None,
             Ok(found) => differs(found, &expected),
             Err(error) if allow(copy.is_beyond_repair(rot, &error, store)) => None,
             Err(error) => {
@@ -112,6 +114,9 @@ struct DamagedCopy<'a> {
     original: Original<'a>,
     disk: MemDisk,
     rot: Option<Rot>,
+    /// Without its founders and its first entry, it cannot know that it is alone. So it gives up
+    /// not by refusing to start, but by staying in doubt, and serves nothing.
+    awaits_peers: bool,
 }
 
 impl DamagedCopy<'_> {
@@ -128,6 +133,9 @@ impl DamagedCopy<'_> {
             IsolatedMember { member: &mut member, disk: &mut self.disk, now }
                 .complete_operations(Vec::new());
             if life == STARTS_PER_COPY {
+                self.awaits_peers = config.founders.is_none()
+                    && member.doubt().is_some()
+                    && member.view().log.last_index() == LogIndex(0);
                 let hash =
                     member.store().reader(&self.disk).hash_kv(Some(original.store().revision()));
                 return Ok(hash.map_err(|error| error.to_string()));
